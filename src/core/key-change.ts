@@ -1,4 +1,4 @@
-import type { Operation } from './crdt/operation.ts';
+import type { CounterBounds, Operation } from './crdt/operation.ts';
 import type { ObjectKey } from './ids.ts';
 import type { Page, PageSource } from './pages/page.ts';
 import type { Version } from './versions/version.ts';
@@ -16,6 +16,8 @@ export interface Delete {
 export interface Operate {
   readonly kind: 'operate';
   readonly operation: Operation;
+  /** Only for a counter in a linearizable bucket. */
+  readonly bounds?: CounterBounds | undefined;
 }
 
 /** A touch: gives the key's values the expiry of the request, and changes nothing else. */
@@ -28,6 +30,8 @@ export interface Update {
   readonly kind: 'update';
   /** The update as it is sent to the coordinator, see {@link DecodeUpdate}. */
   readonly input: Uint8Array;
+  /** Set if its receipt holds this digest instead of a short reply, so that a reused `Idempotency-Key` is detected. */
+  readonly digest?: number;
   /** It puts back what an earlier update took. That must not be lost, so the bucket's quota does not apply. */
   readonly isRestoring?: boolean;
   /**

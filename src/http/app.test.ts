@@ -119,3 +119,16 @@ describe('a response', () => {
     expect(http.errors).toEqual([]);
   });
 });
+
+test.each([
+  [
+    'PUT',
+    '/v1/kv/mykey',
+    'expected GET, HEAD, POST, not PUT: this path names a bucket, and a key is at /v1/kv/BUCKET/KEY',
+  ],
+  ['DELETE', '/v1/kv/mykey', expect.stringContaining('/v1/kv/BUCKET/KEY')],
+  ['POST', '/v1/kv/b/k', 'expected GET, HEAD, PUT, PATCH, DELETE, not POST'],
+])('the 405 of %s %s leads to the right call', async (method, path, detail) => {
+  await start();
+  expect((await http.request(method, path)).json()).toMatchObject({ status: 405, detail });
+});

@@ -18,7 +18,16 @@ import { allow } from './middleware/allow.ts';
 import { checkHead } from './middleware/check-head.ts';
 import { answerPreflight } from './middleware/preflight.ts';
 import { sendResponse } from './middleware/send-response.ts';
-import { BATCH_PREFIX, COLLECTIONS_PREFIX, FEED_PREFIX, isDataPath, TYPES_PREFIX } from './request/request-target.ts';
+import type { RequestContext } from './request/request-context.ts';
+import {
+  type Area,
+  BATCH_PREFIX,
+  COLLECTIONS_PREFIX,
+  FEED_PREFIX,
+  isDataArea,
+  isKeyArea,
+  TYPES_PREFIX,
+} from './request/request-target.ts';
 import { onError } from './response/error-response.ts';
 import { JSON_TYPE, METHODS } from './response/representations.ts';
 
@@ -27,7 +36,7 @@ export function createApp(): Hono<Environment> {
   const app = new Hono<Environment>({
     router: new RegExpRouter(),
     // Routes by the path as it was sent. A URL would resolve `..`, by which a request could evade its token's prefix.
-    getPath: (_request, options) => withPlaceholders(options?.env?.ctx.path ?? '/'),
+    getPath: (_request, options) => (options?.env === undefined ? '/' : withPlaceholders(options.env.ctx)),
   });
   // Generated for the first request, so that a node starts no later for it.
   let description: Promise<string> | undefined;
@@ -53,15 +62,15 @@ export function createApp(): Hono<Environment> {
         description ??= openApiDocument(app.routes, c.env.http.options.version).then(JSON.stringify);
         return c.body(await description, 200, { 'Content-Type': JSON_TYPE });
       })
-      .notFound((c) => onError(wrongMethod(app, c) ?? unknownPath(c.env.ctx.path), c))
+      .notFound((c) => onError(wrongMethod(app, c) ?? unknownPath(c.env.ctx.area), c))
       .onError(onError)
   );
 }
 
 /** Hono matches no empty parameter. With a space in its place, an empty bucket or key gets its route's own error. */
-function withPlaceholders(path: string): string {
+function withPlaceholders({ path, area }: RequestContext): string {
   const hasEmptySegment = path.endsWith('/') || path.includes('//');
-  return hasEmptySegment && /^\/v1\/(?:kv|types|collections)\//.test(path) ? path.replace(/\/(?=\/|$)/g, '/ ') : path;
+  return hasEmptySegment && isKeyArea(area) ? path.replace(/\/(?=\/|$)/g, '/ ') : path;
 }
 
 /** Undefined if no method has a route for the path. */
@@ -73,19 +82,21 @@ function wrongMethod(
     router.match(method, req.path)[0].some(([[, route]]) => route.method === method && route.path !== '/*');
   const methods = METHODS.filter((method) => hasRoute(method === 'HEAD' ? 'GET' : method));
   if (methods.length === 0) return undefined;
-  if (!isDataPath(ctx.path)) methods.sort((a, b) => Number(a === 'HEAD') - Number(b === 'HEAD'));
+  if (!isDataArea(ctx.area)) methods.sort((a, b) => Number(a === 'HEAD') - Number(b === 'HEAD'));
   ctx.allow = methods.join(', ');
-  return new StoreError('method-not-allowed', `expected ${ctx.allow}, not ${ctx.method}`);
+  const isBucket = /^\/v1\/kv\/[^/]*$/.test(ctx.path);
+  const hint = isBucket ? ': this path names a bucket, and a key is at /v1/kv/BUCKET/KEY' : '';
+  return new StoreError('method-not-allowed', `expected ${ctx.allow}, not ${ctx.method}${hint}`);
 }
 
-const FORM_AFTER_PREFIX = {
-  [TYPES_PREFIX]: `TYPE/BUCKET/KEY with the type ${CRDT_TYPES.join(', ')}`,
-  [COLLECTIONS_PREFIX]: 'BUCKET/KEY',
-  [BATCH_PREFIX]: 'BUCKET',
-  [FEED_PREFIX]: 'BUCKET',
+const PATH_FORMS: Partial<Record<Area, string>> = {
+  types: `${TYPES_PREFIX}TYPE/BUCKET/KEY with the type ${CRDT_TYPES.join(', ')}`,
+  collections: `${COLLECTIONS_PREFIX}BUCKET/KEY`,
+  batch: `${BATCH_PREFIX}BUCKET`,
+  feed: `${FEED_PREFIX}BUCKET`,
 };
 
-function unknownPath(path: string): StoreError {
-  const expected = Object.entries(FORM_AFTER_PREFIX).find(([prefix]) => path.startsWith(prefix));
-  return new StoreError('not-found', expected ? `expected ${expected.join('')}` : 'there is no such route');
+function unknownPath(area: Area): StoreError {
+  const expected = PATH_FORMS[area];
+  return new StoreError('not-found', expected ? `expected ${expected}` : 'there is no such route');
 }

@@ -1,27 +1,30 @@
-import { getRequestListener } from '@hono/node-server';
 import type { Hono } from 'hono';
 import type { RequestKind, RequestOutcome } from '../admin/request-history.ts';
 import type { Environment } from './environment.ts';
 import type { HttpContext } from './http-context.ts';
 import type { RequestContext } from './request/request-context.ts';
-import { BATCH_PREFIX, COLLECTIONS_PREFIX, KV_PREFIX, TYPES_PREFIX } from './request/request-target.ts';
 import { onError } from './response/error-response.ts';
+import { METHODS } from './response/representations.ts';
 
-/** Passes a request to the application. Every request ends in {@link finish}, once. */
-export function run(app: Pick<Hono<Environment>, 'fetch'>, http: HttpContext, ctx: RequestContext): void {
+/**
+ * Hono needs only the method of a `Request`: the path and all else come from `ctx`. So requests share these. One of
+ * their own would take time, and could not express every target, host and method that needs a response.
+ */
+const requestWith = (method: string): Request => new Request('http://localhost/', { method });
+const REQUESTS = new Map([...METHODS, 'OPTIONS'].map((method) => [method, requestWith(method)]));
+const UNSUPPORTED = requestWith('UNSUPPORTED');
+
+/** Passes a request to the application, which sends the response. Every request ends in {@link finish}, once. */
+export async function run(app: Hono<Environment>, http: HttpContext, ctx: RequestContext): Promise<void> {
   const env = { http, ctx };
-  const listener = getRequestListener((request) => app.fetch(request, env), {
-    // The node may run inside an application's tests, whose `Request` and `Response` must stay as they are.
-    overrideGlobalObjects: false,
-    // `Connection` handles unread bodies.
-    autoCleanupIncoming: false,
-    errorHandler: (error) => onError(error, { env }),
-  });
-  // The library rejects a target or host that no URL can have. Routes read both as they were sent, not the URL.
-  ctx.incoming.url = '/';
-  ctx.incoming.headers.host = 'localhost';
   http.inFlight++;
-  void listener(ctx.incoming, ctx.outgoing).then(() => finish(http, ctx));
+  try {
+    await app.fetch(REQUESTS.get(ctx.method) ?? UNSUPPORTED, env);
+  } catch (thrown) {
+    // Hono handles only instances of `Error`.
+    onError(thrown, { env });
+  }
+  finish(http, ctx);
 }
 
 function finish(http: HttpContext, ctx: RequestContext): void {
@@ -37,13 +40,13 @@ function finish(http: HttpContext, ctx: RequestContext): void {
 }
 
 /** For the statistics. Feeds and reads of collections do not count. Batches count by item, unless rejected whole. */
-function kindOf({ method, path }: RequestContext, status: number): RequestKind | undefined {
-  if (path.startsWith(KV_PREFIX) || path.startsWith(TYPES_PREFIX)) {
+function kindOf({ method, area }: RequestContext, status: number): RequestKind | undefined {
+  if (area === 'kv' || area === 'types') {
     if (method === 'PUT' || method === 'DELETE' || method === 'POST' || method === 'PATCH') return 'writes';
     return method === 'GET' || method === 'HEAD' ? 'reads' : undefined;
   }
-  if (path.startsWith(COLLECTIONS_PREFIX)) return method === 'PUT' || method === 'POST' ? 'writes' : undefined;
-  return path.startsWith(BATCH_PREFIX) && isStoreFailure(status) ? 'writes' : undefined;
+  if (area === 'collections') return method === 'PUT' || method === 'POST' ? 'writes' : undefined;
+  return area === 'batch' && isStoreFailure(status) ? 'writes' : undefined;
 }
 
 /** Whether the response is an error of the store: it failed, or was overloaded. Other errors are the request's own. */

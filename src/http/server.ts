@@ -157,7 +157,7 @@ export class HttpServer {
 
   /** Serves HTTP on the socket, unless its first bytes are of the other protocol. */
   private connect(socket: Socket): void {
-    const connection = new Connection(socket, this.http, (ctx) => run(this.app, this.http, ctx));
+    const connection = new Connection(socket, this.http, (ctx) => void run(this.app, this.http, ctx));
     const onEnd = (): void => void socket.end();
     const onClose = (): void => {
       this.connections.delete(socket);

@@ -2,6 +2,7 @@
 
 import { StoreError } from '../../src/contracts/errors.ts';
 import type { GetRequest, GetResult, WriteRequest } from '../../src/coordinator/api.ts';
+import type { CounterBounds } from '../../src/core/crdt/operation.ts';
 import { DELETE, type KeyChange } from '../../src/core/key-change.ts';
 
 export const put = (key: string, value: string, more: Partial<WriteRequest> = {}): WriteRequest => ({
@@ -13,6 +14,12 @@ export const put = (key: string, value: string, more: Partial<WriteRequest> = {}
 /** Undefined deletes. */
 export const changeTo = (text: string | undefined): KeyChange =>
   text === undefined ? DELETE : { kind: 'put', value: Buffer.from(text), contentType: '', meta: [] };
+
+export const incrementBy = (by: number, bounds?: CounterBounds): KeyChange => ({
+  kind: 'operate',
+  operation: { type: 'counter', steps: [{ kind: 'increment', field: '', by }] },
+  bounds,
+});
 
 export const remove = (key: string, more: Partial<WriteRequest> = {}): WriteRequest => ({
   ...put(key, '', more),

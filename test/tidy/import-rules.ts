@@ -37,7 +37,7 @@ const LAYERS: readonly (readonly string[])[] = [
     ['report'],
     ['load'],
     ['command'],
-    ['bad-node', 'churn', 'parts', 'quorums', 'repair'],
+    ['bad-node', 'churn', 'large', 'parts', 'quorums', 'repair'],
     ['scenarios', 'docs.ts'],
     ['run.ts'],
   ]),

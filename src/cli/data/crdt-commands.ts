@@ -1,6 +1,8 @@
 /** CRDT commands: each combines its options in one operation, and prints the resulting value as JSON. */
+
 import type { Command } from 'commander';
 import type { PutOptions, ReadOptions } from '../../client/call-options.ts';
+import { ClientError } from '../../client/client-error.ts';
 import { CRDT_RULES } from '../../core/crdt/crdt-rules.ts';
 import type { CrdtType } from '../../core/versions/version.ts';
 import { EXIT, type ExitWith } from '../exit-codes.ts';
@@ -28,6 +30,8 @@ export function addCrdtCommands(program: Command, exitWith: ExitWith): void {
         exitWith((bucket: string, key: string, options: CrdtOptions, command: Command) => {
           const { url, r, timeout, w, ttl, expires, idempotencyKey, ...operation } = options;
           const ofChange = { w, ttl, expires, idempotencyKey };
+          if (('min' in operation || 'max' in operation) && !('increment' in operation))
+            return command.error('--min and --max apply only to --increment');
           const isChange = Object.keys(operation).length > 0;
           if (isChange) return change(type, bucket, key, operation, { url, timeout, r, ...ofChange });
           if (Object.values(ofChange).every((value) => value === undefined))
@@ -37,7 +41,10 @@ export function addCrdtCommands(program: Command, exitWith: ExitWith): void {
       );
   };
   add('counter', 'print a counter, or add to it', (command) =>
-    command.option('--increment <count>', 'add this number, which may be negative', wholeNumber),
+    command
+      .option('--increment <count>', 'add this number, which may be negative', wholeNumber)
+      .option('--min <count>', 'in a linearizable bucket: exit with 6 if the sum would be lower', wholeNumber)
+      .option('--max <count>', 'likewise, if it would be higher', wholeNumber),
   );
   add('set', 'print a set of strings, or change it', (command) =>
     command.option('--add <members...>', 'add these elements').option('--remove <members...>', 'remove these elements'),
@@ -65,12 +72,18 @@ async function change(
   { url, timeout, r, ...options }: CrdtOptions,
 ): Promise<number> {
   const merged = clientOf({ url }).merged(type, bucket, key);
-  const result = await merged.operate(
-    operation,
-    { ...options, writeR: r, timeoutMs: timeout },
-    /* returnsValue */ true,
-  );
-  return show(result.kind === 'value' ? result.text() : CRDT_RULES[type].empty);
+  try {
+    const result = await merged.operate(
+      operation,
+      { ...options, writeR: r, timeoutMs: timeout },
+      /* returnsValue */ true,
+    );
+    return show(result.kind === 'value' ? result.text() : CRDT_RULES[type].empty);
+  } catch (error) {
+    if (!(error instanceof ClientError) || error.code !== 'precondition-failed') throw error;
+    say(`${error.message}. It is ${Number(error.problem.present?.value ?? 0)}`);
+    return EXIT.unmet;
+  }
 }
 
 async function show(json: string): Promise<number> {

@@ -301,7 +301,7 @@ export class KeyWriter {
     const { ttl, expires } = merged;
     const options = { ...this.options, ttl, expires, context, idempotencyKey: randomUUID() };
     const operate = () => this.client.merged(merged.type, this.bucket, key).operate(operation, options);
-    // Reads of a linearizable bucket have no causal context. It rejects the operation, so its value must not be deleted.
+    // Reads of a linearizable bucket have no causal context. It rejects sets and maps, so its value must not be deleted.
     if (!isRecreated || !context) return () => [operate()];
     await this.remember(key);
     return () => [this.remove(key, context), operate()];

@@ -170,8 +170,8 @@ function operationOf(fields: Fields): DumpedCrdt {
   const { operation = {} } = fields;
   // The server would report this too, but only after the key has been deleted.
   CRDT_RULES[type].read(operation, (path, reason) => new Error(`operation${path && `.${path}`}: ${reason}`));
-  if (typeof operation !== 'object' || operation === null || 'remove' in operation)
-    throw new Error('operation: expected one that makes the whole value, and removes nothing');
+  if (typeof operation !== 'object' || operation === null || ['remove', 'min', 'max'].some((name) => name in operation))
+    throw new Error('operation: expected one that makes the whole value, and removes nothing, without bounds');
   return { type, operation, ...expiryOf(fields) };
 }
 

@@ -97,13 +97,19 @@ export function runWrite(deps: EventualDeps, request: WriteRequest, task: WriteT
   });
 }
 
-/** Errors: not-ready, wrong-type, not-supported, bad-parameter, bad-context. */
+/** Errors: not-ready, wrong-type, not-supported, conditional-unsupported, bad-parameter, bad-context. */
 export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize: number): WriteTask {
   const { bucket, change, returnValue, timeoutMs } = request;
   const view = requireClientView(deps);
   if (change.kind === 'update') {
     const detail = `${bucket} is not linearizable: set its property conflict to refuse before its first use`;
     throw new StoreError('wrong-type', detail, { outcome: 'not_applied', retryable: false });
+  }
+  if (change.kind === 'operate' && change.bounds !== undefined) {
+    const field = change.bounds.min === undefined ? 'max' : 'min';
+    const reason = `the owners in ${bucket} accept increments without asking each other`;
+    const detail = `${field} needs a bucket with {"conflict":"linearizable"}: ${reason}`;
+    throw new StoreError('conditional-unsupported', detail, { field, outcome: 'not_applied', retryable: false });
   }
   const key = objectKey(bucket, request.key);
   const quorum = requireQuorum(view, 'w', bucket, request.w, request.pw);

@@ -7,6 +7,12 @@ export interface Operation {
   readonly steps: readonly Step[];
 }
 
+/** An increment is applied only if the sum lies within these, inclusive. */
+export interface CounterBounds {
+  readonly min?: number | undefined;
+  readonly max?: number | undefined;
+}
+
 /** `field` is empty outside maps. */
 export type Step =
   | {

@@ -1,7 +1,8 @@
 /** Parses operations as clients send them, in JSON or MessagePack. {@link ./operation.ts} has the internal form. */
+
 import { isWellFormed } from '../bytes.ts';
 import { KEY_BYTES_MAX } from '../ids.ts';
-import type { Step } from './operation.ts';
+import type { CounterBounds, Step } from './operation.ts';
 
 export type Fields = Readonly<Record<string, unknown>>;
 
@@ -13,10 +14,28 @@ export type ParseSteps = (input: unknown, fail: Fail, field?: string) => readonl
 /** The maximum nesting of a value in a map: each level takes some of the reader's stack. */
 export const JSON_LEVELS_MAX = 100;
 
-export const counterSteps = operation('a number', ['increment'], ({ increment: by }, fail, field) => {
-  if (typeof by === 'number' && Number.isSafeInteger(by)) return [{ kind: 'increment', field, by }];
-  throw fail('increment', 'expected a whole number, at most 2^53-1 either way');
-});
+const incrementSteps = ({ increment }: Fields, fail: Fail, field: string): readonly Step[] => [
+  { kind: 'increment', field, by: integerIn(increment, 'increment', fail) },
+];
+
+/** Accepts the fields of {@link boundsIn}. */
+export const counterSteps = operation('a number', ['increment', 'min', 'max'], incrementSteps);
+const counterFieldSteps = operation('a number', ['increment'], incrementSteps);
+
+/** Undefined if the operation has none. Throws what `fail` returns. */
+export function boundsIn(input: unknown, fail: Fail): CounterBounds | undefined {
+  if (!isObject(input) || (input.min === undefined && input.max === undefined)) return undefined;
+  const [min, max] = ['min', 'max'].map((name) =>
+    input[name] === undefined ? undefined : integerIn(input[name], name, fail),
+  );
+  if (min !== undefined && max !== undefined && min > max) throw fail('max', `expected at least min, which is ${min}`);
+  return { min, max };
+}
+
+function integerIn(input: unknown, name: string, fail: Fail): number {
+  if (typeof input === 'number' && Number.isSafeInteger(input)) return input;
+  throw fail(name, 'expected a whole number, at most 2^53-1 either way');
+}
 
 export const setSteps = operation('members', ['add', 'remove'], ({ add, remove }, fail, field) => {
   const added = new Set(textsIn(add, 'add', fail));
@@ -50,7 +69,7 @@ const fieldSteps: ParseSteps = (input, fail, field = '') => {
   if (problem !== undefined) throw fail('', `the name: ${problem}`);
   if (!isObject(input)) return registerSteps({ assign: input }, (_, reason) => fail('', reason), field);
   if ('assign' in input) return registerSteps(input, fail, field);
-  if ('increment' in input) return counterSteps(input, fail, field);
+  if ('increment' in input) return counterFieldSteps(input, fail, field);
   if ('add' in input || 'remove' in input) return setSteps(input, fail, field);
   const forms = 'list, true, false, null, {"assign":...}, {"increment":...} or {"add":[...],"remove":[...]}';
   throw fail('', `expected a text, number, ${forms}`);

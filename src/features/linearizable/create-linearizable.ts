@@ -10,6 +10,7 @@ import { ChunkRepair, FETCH_RECEIPTS, fetchReceiptsHandler } from './archive/chu
 import { ChunkStore } from './archive/chunk-store.ts';
 import { ReceiptArchive } from './archive/receipt-archive.ts';
 import { floorAfterLoss } from './paxos/acceptor.ts';
+import { IncrementUpdate } from './paxos/increment-update.ts';
 import { idempotencyKeyGenerator } from './paxos/linearizable-write.ts';
 import { isTouchInput, touchUpdate } from './paxos/touch-update.ts';
 import { AcceptorCalls } from './proposer/acceptor-calls.ts';
@@ -22,9 +23,10 @@ import { AGREE, linearizableHandler } from './requests/forwarded-tasks.ts';
 import { Proposers } from './requests/proposers.ts';
 import type { CollectionValues, LinearizableDeps } from './requests/requests.ts';
 
-interface Deps extends CoordinatorDeps, Pick<LinearizableDeps, 'versions' | 'valueBytes' | 'readUpdate'> {
+interface Deps
+  extends CoordinatorDeps,
+    Pick<LinearizableDeps, 'versions' | 'valueBytes' | 'readUpdate' | 'checksum32'> {
   readonly logger: Logger;
-  readonly checksum32: (bytes: Uint8Array) => number;
   readonly onFatal: (error: Error) => void;
   /** Pages are stored on the same quorums as versions, so collections need to know the acceptors. */
   collectionsOn(acceptorCalls: AcceptorCalls): CollectionValues;
@@ -52,7 +54,11 @@ export function createLinearizable(core: Deps) {
     acceptorCalls,
     collections,
     touch,
-    readUpdate: (input, key) => (isTouchInput(input) ? touch : core.readUpdate(input, key)),
+    readUpdate: (input, key) =>
+      isTouchInput(input)
+        ? touch
+        : (IncrementUpdate.read(core.checksum32, core.replicas.capacity.valueBytesOf(key), input) ??
+          core.readUpdate(input, key)),
     proposalStorage: { check: (proposal) => checkCapacity(core, proposal), pagesOf: collections.pagesOf },
     proposers: new Proposers(core),
     forwards: new CallBatcher(calls, AGREE),

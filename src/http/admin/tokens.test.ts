@@ -30,6 +30,8 @@ describe('a token', () => {
     expect([made.status, shown]).toEqual([201, { name: 'web', id: token.split('_')[1], ...rights }]);
     expect(token).toMatch(/^qt_[0-9a-f]{12}_[\w-]{43}$/);
     expect((await ask('PUT', '/v1/kv/carts/eu/7', {}, token)).status).toBe(204);
+    expect((await ask('POST', '/v1/kv/carts?prefix=eu/', {}, token)).status).toBe(201);
+    expect((await ask('POST', '/v1/kv/carts?prefix=eu', {}, token)).status).toBe(403);
     expect((await ask('PUT', '/v1/kv/carts/us/7', {}, token)).status).toBe(403);
     expect((await ask('GET', '/v1/cluster', undefined, token)).json()).toMatchObject({ rights });
     expect((await ask('GET', '/v1/cluster')).json()).not.toHaveProperty('rights');

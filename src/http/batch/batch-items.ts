@@ -3,6 +3,7 @@ import { type ErrorDetails, messageOf, StoreError } from '../../contracts/errors
 import { bufferOf, isWellFormed } from '../../core/bytes.ts';
 import { CRDT_RULES } from '../../core/crdt/crdt-rules.ts';
 import { encodeOperation } from '../../core/crdt/operation.ts';
+import { boundsIn } from '../../core/crdt/parse-operation.ts';
 import { DELETE, type KeyChange, type Operate } from '../../core/key-change.ts';
 import { LEVEL_NAMES, parseLevel, type QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { CRDT_TYPES } from '../../core/versions/version.ts';
@@ -184,7 +185,7 @@ function operationIn({ type: sent, operation: steps }: Fields, bytesMax: number)
   const fail = (path: string, reason: string) => badField(path === '' ? 'operation' : `operation.${path}`, reason);
   const operation = { type, steps: CRDT_RULES[type].read(steps, fail) };
   const isSmall = type === 'counter' || encodeOperation(operation).length <= bytesMax;
-  if (isSmall) return { kind: 'operate', operation };
+  if (isSmall) return { kind: 'operate', operation, bounds: boundsIn(steps, fail) };
   throw new StoreError('value-too-large', `the operation is over ${bytesMax} bytes`, { field: 'operation' });
 }
 

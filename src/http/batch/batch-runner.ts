@@ -6,7 +6,7 @@ import type { Work } from '../../core/semaphore.ts';
 import { TIMEOUT_MS_MAX } from '../../core/timeout.ts';
 import { jsonValue } from '../../encoding/json-value.ts';
 import { packDocument } from '../../encoding/message-pack.ts';
-import { PreconditionFailed } from '../../features/linearizable/requests/requests.ts';
+import { OutOfBounds, PreconditionFailed } from '../../features/linearizable/requests/precondition-failed.ts';
 import { permissionOf } from '../data/kv-routes.ts';
 import type { HttpContext } from '../http-context.ts';
 import type { batchParameters } from '../request/query-parameters.ts';
@@ -228,7 +228,9 @@ export function withoutValues(outcome: ItemOutcome, error: StoreError): ItemOutc
 
 /** Removes what was read for a client that has lost its permission since. */
 export function redacted(outcome: ItemOutcome, rejection: StoreError): ItemOutcome {
-  return outcome.kind === 'failed' ? outcome : withoutValues(outcome, rejection);
+  return outcome.kind === 'failed' && !(outcome.error instanceof OutOfBounds)
+    ? outcome
+    : withoutValues(outcome, rejection);
 }
 
 /** An item's response, with the status of an equivalent single request. */
@@ -237,11 +239,13 @@ function itemResponse(outcome: ItemOutcome, valueFields: (value: Uint8Array) => 
     const { code, message: detail, details } = outcome.error;
     const { outcome: writeOutcome, failed, pending, explain } = details;
     const nodes = { ...(failed && { failed }), ...(pending && { pending }) };
+    const counter = outcome.error instanceof OutOfBounds && outcome.error.current;
     const error = {
       code,
       detail,
       ...(writeOutcome && { outcome: writeOutcome }),
       ...nodes,
+      ...(counter && { present: versionFields(counter, jsonValue) }),
       ...(explain && { explain }),
     };
     return { status: PROBLEMS[code].status, ...outcome.fencing, error };

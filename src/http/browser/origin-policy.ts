@@ -2,7 +2,6 @@ import { isIP } from 'node:net';
 import { StoreError } from '../../contracts/errors.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import type { RequestHeaders } from '../request/request-headers.ts';
-import { UI_PATH } from './ui-files.ts';
 
 /**
  * Advice for a rejected request. By default, nginx replaces `Host` by the name in `proxy_pass`. To list that name under
@@ -44,12 +43,12 @@ export class OriginPolicy {
    * Returns the page's origin if CORS headers must allow it to read the response. `isSecured`: a DNS-rebinding page has
    * no token, so only other origins must be rejected. Errors: `forbidden-host`, `forbidden-origin`.
    */
-  check({ path, headers }: Pick<RequestContext, 'path' | 'headers'>, isSecured: boolean): string | undefined {
+  check({ area, headers }: Pick<RequestContext, 'area' | 'headers'>, isSecured: boolean): string | undefined {
     const { origin } = headers;
     const isListed = origin !== undefined && this.origins.has(origin);
     const rejection = this.rejection(headers, isListed, isSecured);
     // The web UI itself is not secret. It can explain the problem, instead of a blank page.
-    if (rejection !== undefined && !path.startsWith(UI_PATH)) throw rejection;
+    if (rejection !== undefined && area !== 'ui') throw rejection;
     return isListed ? origin : undefined;
   }
 

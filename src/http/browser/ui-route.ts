@@ -1,8 +1,7 @@
 /** Serves the web UI. It has no permissions of its own: all its data comes from `/v1`. */
 
-import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
 import { createMiddleware } from 'hono/factory';
-import type { Environment } from '../environment.ts';
+import { type Environment, RESPONSE_ALREADY_SENT } from '../environment.ts';
 import { listsEtag } from '../response/representations.ts';
 import { sendBytes, sendEmpty } from '../response/response.ts';
 import { UI_PATH, WELCOME } from './ui-files.ts';

@@ -36,7 +36,7 @@ const alive = (method: string, target: string, body?: string): Buffer =>
 const shown = ({ status, headers }: TestResponse): unknown[] => [status, headers.connection];
 
 /** Sends a request, and resolves with the only response to it. */
-async function ctx(socket: Socket, request: Buffer): Promise<TestResponse | undefined> {
+async function send(socket: Socket, request: Buffer): Promise<TestResponse | undefined> {
   const responded = readUntil(socket, (text) => text.includes('\r\n\r\n'));
   socket.write(request);
   return parseResponses(Buffer.from(await responded, 'latin1'))[0];
@@ -47,7 +47,7 @@ describe('while load balancers take notice', () => {
     const http = await start();
     const [idle, other] = [connectTo(http.port), connectTo(http.port)];
     for (const socket of [idle, other]) {
-      expect(shown((await ctx(socket, alive('GET', '/readyz'))) as TestResponse)).toEqual([200, 'keep-alive']);
+      expect(shown((await send(socket, alive('GET', '/readyz'))) as TestResponse)).toEqual([200, 'keep-alive']);
     }
     void http.server.drain(LONG_MS, LONG_MS);
     const unready = await readResponses(idle, alive('GET', '/readyz'));
@@ -267,11 +267,11 @@ test('a client whose writes always end within a request cannot prolong a drain',
   const socket = connectTo(http.port);
   const request = alive('PUT', '/v1/kv/b/k', 'v');
   const [begin, rest] = [request.subarray(0, 20), request.subarray(20)];
-  await ctx(socket, Buffer.concat([request, begin.subarray(0, 10)]));
+  await send(socket, Buffer.concat([request, begin.subarray(0, 10)]));
   socket.setNoDelay().write(begin.subarray(10));
   expect(await http.stillServes()).toBe(true);
   const drained = http.server.drain(LONG_MS);
-  expect(shown((await ctx(socket, Buffer.concat([rest, begin]))) as TestResponse)).toEqual([204, 'close']);
+  expect(shown((await send(socket, Buffer.concat([rest, begin]))) as TestResponse)).toEqual([204, 'close']);
   socket.destroy();
   await drained;
 });

@@ -3,7 +3,9 @@ import { z } from 'zod';
 import { StoreError } from '../../contracts/errors.ts';
 import type { SiblingView } from '../../coordinator/api.ts';
 import { CRDT_RULES } from '../../core/crdt/crdt-rules.ts';
+import { boundsIn } from '../../core/crdt/parse-operation.ts';
 import { CRDT_TYPES, type CrdtType } from '../../core/versions/version.ts';
+import { isLinearizableCounter } from '../../features/linearizable/requests/counters.ts';
 import { type Environment, nodeHandler } from '../environment.ts';
 import type { HttpContext } from '../http-context.ts';
 import { operationBytesMax } from '../http-limits.ts';
@@ -14,6 +16,7 @@ import type { RequestContext } from '../request/request-context.ts';
 import { checkWriteHeaders, rejectMeta } from '../request/request-headers.ts';
 import { addressAt, TYPES_PREFIX } from '../request/request-target.ts';
 import { rejectConditionalWrite } from '../request/write-condition.ts';
+import { JSON_TYPE } from '../response/representations.ts';
 import { respondToRead, respondToWrite } from './kv-response.ts';
 import { permissionOf, readRequest, writeRequest } from './kv-routes.ts';
 
@@ -44,7 +47,8 @@ async function change(http: HttpContext, ctx: RequestContext, type: CrdtType, at
   rejectConditionalWrite(headers);
   rejectMeta(headers, type);
   const sent = await readJson(http, ctx, z.unknown(), operationBytesMax(http.options.limits));
-  const change = { kind: 'operate', operation: { type, steps: CRDT_RULES[type].read(sent, badBody) } } as const;
+  const operation = { type, steps: CRDT_RULES[type].read(sent, badBody) };
+  const change = { kind: 'operate', operation, bounds: boundsIn(sent, badBody) } as const;
   const result = await http.api.keys.write(writeRequest(http, ctx, { bucket, key }, parameters, change, undefined));
   const { siblings } = result;
   const returned = siblings === undefined ? result : { ...result, siblings: ofType(siblings, type) };
@@ -53,6 +57,8 @@ async function change(http: HttpContext, ctx: RequestContext, type: CrdtType, at
 
 /** The one value of this type. Errors: wrong-type, if the key has only others. */
 function ofType(siblings: readonly SiblingView[], type: CrdtType): readonly SiblingView[] {
+  if (type === 'counter' && siblings.some(isLinearizableCounter))
+    return siblings.map((one) => ({ ...one, contentType: JSON_TYPE }));
   const found = siblings.filter(({ merged }) => merged?.type === type);
   if (found.length > 0 || siblings.length === 0) return found;
   const held = siblings.map(({ merged }) => merged?.type ?? 'value');

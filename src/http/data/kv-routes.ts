@@ -4,13 +4,20 @@ import type { Clock, Random } from '../../contracts/ports.ts';
 import type { GetRequest, WriteRequest } from '../../coordinator/api.ts';
 import type { Permission } from '../../core/access/access-rules.ts';
 import type { Condition } from '../../core/condition.ts';
+import { KEY_BYTES_MAX } from '../../core/ids.ts';
 import { DELETE, type KeyChange, type Put, TOUCH } from '../../core/key-change.ts';
 import { TIMEOUT_MS_MAX } from '../../core/timeout.ts';
 import { valueBytesMax, valueBytesMaxOfKey } from '../../serving/value-limit.ts';
 import { type Environment, nodeHandler } from '../environment.ts';
 import type { HttpContext } from '../http-context.ts';
 import { allow, type KeyRight } from '../middleware/allow.ts';
-import { readParameters, touchParameters, writeParameters } from '../request/query-parameters.ts';
+import {
+  badParameter,
+  createParameters,
+  readParameters,
+  touchParameters,
+  writeParameters,
+} from '../request/query-parameters.ts';
 import { collectBody, rejectBody } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { ageOf, badHeader, checkWriteHeaders, type RequestHeaders, traceparentOf } from '../request/request-headers.ts';
@@ -25,7 +32,8 @@ const NO_META: NonNullable<RequestHeaders['meta']> = [];
 
 const toRead: KeyRight = ({ path }) => permissionOf('read', kvAddress(path));
 const toWrite: KeyRight = ({ path }) => permissionOf('write', kvAddress(path));
-const toCreate: KeyRight = ({ path }) => permissionOf('write', { bucket: bucketIn(path), key: '' });
+const toCreate: KeyRight = ({ path, query }) =>
+  permissionOf('write', { bucket: bucketIn(path), key: createParameters(query).prefix });
 
 /** Handlers decode the bucket and the key from the raw path, because `c.req.param` accepts invalid escapes. */
 export const kvRoutes = new Hono<Environment>()
@@ -85,20 +93,29 @@ async function touch(http: HttpContext, ctx: RequestContext): Promise<void> {
 
 async function create(http: HttpContext, ctx: RequestContext): Promise<void> {
   const bucket = bucketIn(ctx.path);
-  const parameters = writeParameters(ctx.query, 'POST');
+  const parameters = createParameters(ctx.query);
+  checkPrefix(parameters.prefix);
   checkWriteHeaders(ctx.headers);
   const condition = writeCondition(http, bucket, ctx.headers);
   const change = putOf(ctx.headers, await collectValue(http, ctx, bucket));
   const { idempotencyKey } = ctx.headers;
   const { clock, random } = http.options;
   const key = idempotencyKey === undefined ? serverKey(clock, random) : idempotentKey(idempotencyKey);
-  const address = { bucket, key };
+  const address = { bucket, key: parameters.prefix + key };
   const request = writeRequest(http, ctx, address, parameters, change, condition);
   // A retry gets the key of its first attempt, which may have been written since.
   const isNewKey = idempotencyKey === undefined;
   respondToWrite(http, ctx, await http.api.keys.write({ ...request, isNewKey }), kvPath(address));
 }
 
+/** Errors: `bad-parameter`. */
+function checkPrefix(prefix: string): void {
+  const bytesMax = KEY_BYTES_MAX - KEY_LENGTH;
+  if (Buffer.byteLength(prefix) > bytesMax) throw badParameter('prefix', `has at most ${bytesMax} bytes`);
+  if (/(?:^|\/)\.\.?\//.test(prefix)) throw badParameter('prefix', 'must have no segment . or ..');
+}
+
+const KEY_LENGTH = 26;
 /** Crockford's base 32, in ascending order of bytes: keys sort like their numbers. */
 const KEY_DIGITS = '0123456789abcdefghjkmnpqrstvwxyz';
 
@@ -116,7 +133,7 @@ const bitsOf = (bytes: Uint8Array): bigint => BigInt(`0x${Buffer.from(bytes).toS
 
 function keyOfBits(bits: bigint): string {
   let key = '';
-  for (let rest = bits; key.length < 26; rest >>= 5n) key = KEY_DIGITS.charAt(Number(rest & 31n)) + key;
+  for (let rest = bits; key.length < KEY_LENGTH; rest >>= 5n) key = KEY_DIGITS.charAt(Number(rest & 31n)) + key;
   return key;
 }
 

@@ -4,7 +4,7 @@ import type { Permission } from '../../core/access/access-rules.ts';
 import type { Environment } from '../environment.ts';
 import { ClientGone } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
-import { isDataPath } from '../request/request-target.ts';
+import { isDataArea } from '../request/request-target.ts';
 
 /** `access`: to manage tokens. `token`: any valid token. `nothing`: no token. */
 export type Right = 'admin' | 'access' | 'metrics' | 'token' | 'nothing';
@@ -24,7 +24,7 @@ export function allow(right: Right | KeyRight): MiddlewareHandler<Environment> &
       http.guard.check(ctx, ctx.permissionOf);
     }
     // Health checks and metrics are served even during an overload.
-    const admission = ctx.path.startsWith('/v1') ? http.admit(isDataPath(ctx.path)) : undefined;
+    const admission = ctx.area === 'other' ? undefined : http.admit(isDataArea(ctx.area));
     if (admission !== undefined) await waitForTurn(c.env, admission);
     await next();
     const rejection = http.guard?.rejection(ctx);

@@ -3,14 +3,13 @@ import { StoreError } from '../../contracts/errors.ts';
 import type { Environment } from '../environment.ts';
 import { FEED_HEAD_BYTES_MAX, HEAD_BYTES_MAX } from '../http-limits.ts';
 import { badHeader, readHeaders } from '../request/request-headers.ts';
-import { FEED_PREFIX } from '../request/request-target.ts';
 
 /** The length of a request line beside its method and target: two spaces, the version and the line break. */
 const LINE_EXTRA_BYTES = '  HTTP/1.1\r\n'.length;
 
 /** Parses the headers into `ctx.headers`. Errors: those of a head that is invalid, too large, or of a foreign page. */
 export const checkHead = createMiddleware<Environment>(({ env: { http, ctx } }, next) => {
-  const bytesMax = ctx.path.startsWith(FEED_PREFIX) ? FEED_HEAD_BYTES_MAX : HEAD_BYTES_MAX;
+  const bytesMax = ctx.area === 'feed' ? FEED_HEAD_BYTES_MAX : HEAD_BYTES_MAX;
   const lineBytes = ctx.method.length + ctx.target.length + LINE_EXTRA_BYTES;
   ctx.headers = readHeaders(ctx.incoming.rawHeaders, lineBytes, bytesMax);
   // RFC 9110 allows omitting `100 Continue` if there is no body, but Java's clients then hang or throw.

@@ -1,12 +1,11 @@
-import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
 import { createMiddleware } from 'hono/factory';
-import type { Environment } from '../environment.ts';
+import { type Environment, RESPONSE_ALREADY_SENT } from '../environment.ts';
 import { type FlatHeaders, sendBytes, sendEmpty, sendHead } from '../response/response.ts';
 import { ResponseChunk, sendStream } from '../response/response-stream.ts';
 
 /**
- * Sends the `Response` of a route. `@hono/node-server` could, but it knows nothing of the memory for bodies, of stalled
- * clients, or of tokens that are revoked during a response.
+ * Sends the `Response` of a route, with regard to the memory for bodies, to stalled clients, and to tokens that are
+ * revoked meanwhile.
  */
 export const sendResponse = createMiddleware<Environment>(async (c, next) => {
   await next();

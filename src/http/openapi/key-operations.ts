@@ -149,7 +149,7 @@ const KEYS: readonly Operation[] = [
     summary: 'Write to a new key that the server chooses',
     description: METADATA,
     right: 'write',
-    query: PUT_QUERY,
+    query: { ...PUT_QUERY, prefix: z.string().describe('What the new key is to begin with.') },
     headers: RETRY_HEADERS,
     body: ANY_VALUE,
     responses: { 201: withLocation(written), 200: withLocation(returned) },
@@ -194,7 +194,11 @@ function crdtOperations(type: CrdtType): readonly Operation[] {
       query: PUT_QUERY,
       headers: { ...CONTEXT_HEADERS, ...RETRY_HEADERS },
       body: { [JSON_TYPE]: CRDTS[type].operation },
-      responses: { 204: written, 200: { ...current, description: 'With `returnvalue` or `explain`.' } },
+      responses: {
+        204: written,
+        200: { ...current, description: 'With `returnvalue` or `explain`.' },
+        ...(type === 'counter' && { 412: conditionFailed }),
+      },
     },
   ];
 }

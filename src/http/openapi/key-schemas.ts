@@ -61,7 +61,7 @@ export const PROBLEM = z
     outcome: outcome.optional(),
     retryable: z.boolean().describe('Whether the cause may be temporary. For a write, see also `outcome`.'),
     epoch: z.int().optional(),
-    present: version.optional().describe('With 412 and `returnvalue=true`: the current value.'),
+    present: version.optional().describe('With 412, for a counter or with `returnvalue=true`: the current value.'),
     explain: EXPLANATION.optional(),
   })
   .meta({ id: 'Problem', description: 'A problem document (RFC 9457).' });
@@ -109,12 +109,17 @@ export const CHANGE_LINE = z
   ])
   .meta({ id: 'ChangeLine', description: 'One line of a change feed.' });
 
-const counterOperation = z.strictObject({ increment: z.int() }).meta({ id: 'CounterOperation' });
+const increment = z.strictObject({ increment: z.int() });
+const bound = (side: string) =>
+  z.int().optional().describe(`Only in linearizable buckets: fail with 412 if the sum would be ${side} this.`);
+const counterOperation = increment
+  .extend({ min: bound('below'), max: bound('above') })
+  .meta({ id: 'CounterOperation' });
 const setOperation = z
   .strictObject({ add: texts.optional(), remove: texts.optional() })
   .meta({ id: 'SetOperation', minProperties: 1 });
 const plainField = z.union([text, z.number(), z.boolean(), z.null(), z.array(z.unknown())]);
-const fieldUpdate = z.union([counterOperation, setOperation, z.strictObject({ assign: z.unknown() }), plainField]);
+const fieldUpdate = z.union([increment, setOperation, z.strictObject({ assign: z.unknown() }), plainField]);
 const mapOperation = z
   .strictObject({ update: z.record(text, fieldUpdate).optional(), remove: texts.optional() })
   .meta({ id: 'MapOperation', minProperties: 1 });
@@ -196,6 +201,7 @@ export const ITEM_RESULT = z
       outcome: true,
       failed: true,
       pending: true,
+      present: true,
       explain: true,
     }).optional(),
   })

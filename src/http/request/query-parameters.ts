@@ -46,6 +46,11 @@ const writeOf = (given: ReadonlyMap<string, string>) => ({
   ttlMs: expiryOf(given.get('ttl'), given.get('expires')),
 });
 
+export function createParameters(query: string | undefined) {
+  const given = readQuery(query, [...PUT_NAMES, 'prefix']);
+  return { ...writeOf(given), prefix: given.get('prefix') ?? '' };
+}
+
 export function pieceParameters(query: string | undefined) {
   return writeOf(readQuery(query, PIECE_NAMES));
 }

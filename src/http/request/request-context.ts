@@ -4,7 +4,7 @@ import type { StoreError } from '../../contracts/errors.ts';
 import type { Permission } from '../../core/access/access-rules.ts';
 import type { AuthState } from '../../serving/guard.ts';
 import { credentialsIn, noHeaders, type RequestHeaders } from './request-headers.ts';
-import { splitTarget } from './request-target.ts';
+import { type Area, areaOf, splitTarget } from './request-target.ts';
 
 interface RequestSource {
   /** Whether the server would serve another request after the current one. */
@@ -17,11 +17,13 @@ interface RequestSource {
   watchedUntilMs(): number;
 }
 
+/** The state of one request, from its head until its response is sent. */
 export class RequestContext {
   readonly method: string;
   readonly target: string;
   /** The path as it was sent: neither decoded nor normalised. */
   readonly path: string;
+  readonly area: Area;
   readonly query: string | undefined;
   readonly socket: Socket;
   /** Whether the client wants the connection to stay open. */
@@ -61,6 +63,7 @@ export class RequestContext {
     const { path, query } = splitTarget(this.target);
     this.method = incoming.method ?? '';
     this.path = path;
+    this.area = areaOf(path);
     this.query = query;
     this.socket = incoming.socket;
     this.wantsKeepAlive = outgoing.shouldKeepAlive;

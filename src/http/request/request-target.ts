@@ -2,6 +2,7 @@ import { isUtf8 } from 'node:buffer';
 import { StoreError } from '../../contracts/errors.ts';
 import { BUCKET_NAME, isBucket } from '../../core/bucket-name.ts';
 import { badKey, checkKey } from '../../serving/names.ts';
+import { UI_PATH } from '../browser/ui-files.ts';
 
 export interface ObjectAddress {
   readonly bucket: string;
@@ -29,15 +30,24 @@ export const FEED_PREFIX = '/v1/changes/';
 export const TYPES_PREFIX = '/v1/types/';
 export const COLLECTIONS_PREFIX = '/v1/collections/';
 
-/** Whether the path is for keys and values. Feeds and operators' paths bypass admission control. */
-export function isDataPath(path: string): boolean {
-  return (
-    path.startsWith(KV_PREFIX) ||
-    path.startsWith(TYPES_PREFIX) ||
-    path.startsWith(BATCH_PREFIX) ||
-    path.startsWith(COLLECTIONS_PREFIX)
-  );
+/** The part of the server that a path belongs to, whether or not it has a route. `admin` is the rest of the API. */
+export type Area = 'kv' | 'types' | 'collections' | 'batch' | 'feed' | 'admin' | 'ui' | 'other';
+
+export function areaOf(path: string): Area {
+  if (path.startsWith(KV_PREFIX)) return 'kv';
+  if (path.startsWith(TYPES_PREFIX)) return 'types';
+  if (path.startsWith(COLLECTIONS_PREFIX)) return 'collections';
+  if (path.startsWith(BATCH_PREFIX)) return 'batch';
+  if (path.startsWith(FEED_PREFIX)) return 'feed';
+  if (path.startsWith(UI_PATH)) return 'ui';
+  return path.startsWith('/v1/') ? 'admin' : 'other';
 }
+
+/** Whether the area's paths can name a key. */
+export const isKeyArea = (area: Area): boolean => area === 'kv' || area === 'types' || area === 'collections';
+
+/** Whether the area is for keys and values. Feeds and operators' paths bypass admission control. */
+export const isDataArea = (area: Area): boolean => isKeyArea(area) || area === 'batch';
 
 /** Errors: `bad-bucket`, `bad-key`, `key-too-long`. */
 export function kvAddress(path: string): ObjectAddress {

@@ -1,16 +1,15 @@
-import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
 import type { Context } from 'hono';
 import { StoreError } from '../../contracts/errors.ts';
 import { InvariantViolation } from '../../core/invariant.ts';
 import { jsonValue } from '../../encoding/json-value.ts';
-import { PreconditionFailed } from '../../features/linearizable/requests/requests.ts';
+import { PreconditionFailed } from '../../features/linearizable/requests/precondition-failed.ts';
 import { fencingHeaders } from '../data/kv-response.ts';
-import type { Environment } from '../environment.ts';
+import { type Environment, RESPONSE_ALREADY_SENT } from '../environment.ts';
 import type { HttpContext } from '../http-context.ts';
 import { ClientGone } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
-import { type RequestHeaders, traceparentOf } from '../request/request-headers.ts';
-import { isDataPath } from '../request/request-target.ts';
+import { traceparentOf } from '../request/request-headers.ts';
+import { isDataArea } from '../request/request-target.ts';
 import { versionFields } from './representations.ts';
 import { sendErrorEvent, sendProblem } from './response.ts';
 
@@ -27,14 +26,10 @@ export function onError(error: unknown, { env: { http, ctx } }: Pick<Context<Env
   return RESPONSE_ALREADY_SENT;
 }
 
-interface FailedRequest extends Pick<RequestContext, 'method' | 'path'> {
-  readonly headers: Pick<RequestHeaders, 'traceparent'>;
-}
-
 /** Converts anything that was thrown while a request, or an item of it, was served into the client's error. */
-export function asStoreError(http: HttpContext, ctx: FailedRequest, error: unknown, isRead: boolean): StoreError {
+export function asStoreError(http: HttpContext, ctx: RequestContext, error: unknown, isRead: boolean): StoreError {
   const known = error instanceof StoreError ? asNotReady(http, error, isRead) : unexpected(http, ctx, error);
-  return isRead || !isDataPath(ctx.path) ? known : withOutcome(known);
+  return isRead || !isDataArea(ctx.area) ? known : withOutcome(known);
 }
 
 /** Adds the outcome to a write's error if it has none: the write was never begun, unless the error is a bug. */
@@ -53,7 +48,7 @@ function asNotReady(http: HttpContext, error: StoreError, isRead: boolean): Stor
 }
 
 /** Reports a broken invariant to the client, and then ends the process: continuing could make it worse. */
-function unexpected(http: HttpContext, { method, path, headers }: FailedRequest, error: unknown): StoreError {
+function unexpected(http: HttpContext, { method, path, headers }: RequestContext, error: unknown): StoreError {
   if (error instanceof InvariantViolation) {
     queueMicrotask(() => {
       throw error;
@@ -67,11 +62,11 @@ function unexpected(http: HttpContext, { method, path, headers }: FailedRequest,
 function respondWithError(http: HttpContext, ctx: RequestContext, error: StoreError): void {
   http.metrics.countError(error.code);
   const headers = http.newHeaders();
-  if (sendErrorEvent(ctx, error, headers)) return;
-  if (ctx.allow !== undefined) headers.push('Allow', ctx.allow);
-  if (error instanceof PreconditionFailed && error.current !== undefined)
-    headers.push(...fencingHeaders(http, error.current));
   try {
+    if (sendErrorEvent(ctx, error, headers)) return;
+    if (ctx.allow !== undefined) headers.push('Allow', ctx.allow);
+    if (error instanceof PreconditionFailed && error.current !== undefined)
+      headers.push(...fencingHeaders(http, error.current));
     sendProblem(ctx, withCurrent(http, ctx, error), headers);
   } catch (cause) {
     const traceparent = traceparentOf(ctx.headers);

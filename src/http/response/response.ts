@@ -2,7 +2,6 @@ import { STATUS_CODES } from 'node:http';
 import type { ErrorCode, StoreError } from '../../contracts/errors.ts';
 import { bufferOf } from '../../core/bytes.ts';
 import type { RequestContext } from '../request/request-context.ts';
-import { FEED_PREFIX } from '../request/request-target.ts';
 import { EVENTS_TYPE, feedType, httpDate, JSON_TYPE, METHODS } from './representations.ts';
 
 /** Alternating names and values. Each character is one byte. */
@@ -203,10 +202,10 @@ export const errorEvent = (problem: string): string => `event: error\ndata: ${pr
  * 200. Returns false for all other requests and errors.
  */
 export function sendErrorEvent(ctx: RequestContext, error: StoreError, headers: FlatHeaders): boolean {
-  const { method, path, outgoing } = ctx;
+  const { method, path, area, outgoing } = ctx;
   const { status } = PROBLEMS[error.code];
   const isTransient = status >= 500 || status === PROBLEMS.overloaded.status;
-  if (!isTransient || method !== 'GET' || !path.startsWith(FEED_PREFIX) || outgoing.headersSent) return false;
+  if (!isTransient || method !== 'GET' || area !== 'feed' || outgoing.headersSent) return false;
   if (feedType(ctx.headers.accept) !== EVENTS_TYPE) return false;
   const retryMs = 1000 * (retryAfterS(error) ?? 1);
   const body = `retry: ${retryMs}\n${errorEvent(problemText(error, path))}`;

@@ -23,8 +23,8 @@ async function expect400(path: string, sent: Sent, code: string, field?: string)
 
 /** `name=value` of a query, and the methods that refuse it. */
 const BAD_PARAMETERS: readonly (readonly [parameter: string, methods: readonly string[]])[] = [
-  ...['0', '4', '01', '+1', '-1', '1.0', 'most', 'ALL', '', '1e0', '%31%00'].map((v) => [`r=${v}`, ['GET']] as const),
-  ...['0', '4', '2,3', 'Quorum', ''].map((v) => [`w=${v}`, ['PUT', 'DELETE', 'POST']] as const),
+  ...['0', '4', '01', '+1', '-1', '1.0', 'most', '', '1e0', '%31%00'].map((v) => [`r=${v}`, ['GET']] as const),
+  ...['0', '4', '2,3', ''].map((v) => [`w=${v}`, ['PUT', 'DELETE', 'POST']] as const),
   ...['4', '00', '-0', 'none'].map((v) => [`pr=${v}`, ['GET', 'HEAD']] as const),
   ['r=1&pr=2', ['GET']],
   ['w=1&pw=2', ['PUT', 'DELETE']],

@@ -100,6 +100,9 @@ async function callLinearizable(): Promise<void> {
   await call('touchKey', 204, { at: lock.at, query: 'ttl=1h', headers: { 'If-Match': '*' } });
   await call('touchKey', 412, { at: lock.at, query: 'ttl=1h', headers: { 'If-Match': '"other"' } });
   await call('getKey', 200, { at: lock.at });
+  const increment = { at: ['locks', 'count'], body: { increment: 1, max: 1 } };
+  await call('updateCounter', 204, increment);
+  await call('updateCounter', 412, increment);
   const at = ['locks', 'list'];
   await call('replaceCollection', 204, { at, query: 'ttl=1h', headers: LIST, body: ['a'] });
   await call('addToCollection', 204, { at, headers: LIST, body: ['b'] });

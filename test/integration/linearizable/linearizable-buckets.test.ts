@@ -271,10 +271,13 @@ describe('a bucket that refuses conflicts', () => {
     ]);
   });
 
-  it('takes neither ordinary contexts nor counters', async () => {
+  it('takes neither ordinary contexts nor sets', async () => {
     const { context } = await read(get('x'));
     expect((await failure(put('x', 'y', { ...inNames, context }))).code).toBe('conflict');
-    const change = { kind: 'operate', operation: { type: 'counter', add: 1 } } as unknown as WriteRequest['change'];
+    const change = {
+      kind: 'operate',
+      operation: { type: 'set', steps: [{ kind: 'add', field: '', member: 'a' }] },
+    } as const;
     expect((await failure(put('x', 'y', { ...inNames, change }))).code).toBe('wrong-type');
   });
 

@@ -2,7 +2,7 @@ import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { ObjectKey } from '../../../core/ids.ts';
 import { type CacheEntry, SecondChanceCache } from '../../../core/second-chance-cache.ts';
 import type { EncodedReceipt } from '../../../core/versions/receipt.ts';
-import type { ArchiveLookup } from '../paxos/proposer.ts';
+import type { ArchiveLookup } from '../paxos/key-past.ts';
 import { type ChunkId, chunkIn, isRetryable, isSameChunk, type ReceiptChunk } from '../paxos/receipt-chunk.ts';
 import { ChunkIndex, type Segment } from './chunk-index.ts';
 import type { ChunkStore } from './chunk-store.ts';

@@ -83,8 +83,8 @@ export function verdictOn(
   nowMs: number,
   receipt: Receipt | undefined,
 ): Verdict {
-  // The tag of an update is its short reply, and cannot be compared. But its key is never reused.
-  const isSame = receipt?.tag === write.tag || write.change.kind === 'update';
+  // A tag that is the short reply of an update cannot be compared. But the key of such an update is never reused.
+  const isSame = receipt?.tag === write.tag || (write.change.kind === 'update' && write.change.digest === undefined);
   if (receipt !== undefined) return isSame ? 'repeated' : 'mismatch';
   const value = isLive(current, nowMs) ? current : undefined;
   if (!conditionHolds(write.condition, current, value, nowMs)) return 'unmet';
@@ -209,6 +209,7 @@ function tombstoneTtlMs(before: Sibling | undefined, nowMs: number, idempotencyK
 
 const TOMBSTONE_MS_MIN = TIMEOUT_MS_MAX + 2 * CLOCK_SKEW_MS_MAX;
 
+/** Searches only the version. That suffices for the result of a round: see {@link withReceipt}. */
 export function receiptOf(
   version: Sibling | undefined,
   { idempotencyKey }: Pick<LinearizableWrite, 'idempotencyKey'>,

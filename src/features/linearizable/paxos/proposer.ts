@@ -22,7 +22,7 @@
 
 import type { Dot } from '../../../core/causality/dot.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
-import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../../../core/causality/timestamp.ts';
+import { type Timestamp, timestampAt } from '../../../core/causality/timestamp.ts';
 import { invariant } from '../../../core/invariant.ts';
 import { isPaged } from '../../../core/pages/head.ts';
 import { mapWithPages, type Page } from '../../../core/pages/page.ts';
@@ -30,19 +30,16 @@ import type { Receipt } from '../../../core/versions/receipt.ts';
 import type { PromiseReply } from './acceptor.ts';
 import { type Ballot, NO_BALLOT } from './ballot.ts';
 import type { Electorate } from './electorate.ts';
-import type { KeyHistory } from './key-history.ts';
+import { KeyPast, type PastSources, type ProposalBase } from './key-past.ts';
 import {
-  hasClientKey,
   hasExpired,
   isPlainWrite,
   type LinearizableWrite,
   lastWrittenOf,
-  receiptOf,
   type Verdict,
   verdictOn,
   withReceipt,
 } from './linearizable-write.ts';
-import { Origins } from './origins.ts';
 import { hasLeaseEnded } from './page-lease.ts';
 import { nextChunk } from './receipt-chunk.ts';
 import { type PageDrafts, type ProposedReply, Updates } from './updates.ts';
@@ -85,13 +82,6 @@ interface BaseState {
   readonly nowMs: number;
 }
 
-/** The version that requests are evaluated against, and what is known of its past. Both are loaded on demand. */
-interface KnownPast {
-  readonly current: Sibling | undefined;
-  history: KeyHistory | undefined;
-  origins: Origins | undefined;
-}
-
 export interface ProposedRequest {
   /** Undefined for a read. */
   readonly write: LinearizableWrite | undefined;
@@ -108,20 +98,9 @@ export interface ProposedRequest {
   readonly needsBallot?: boolean | undefined;
 }
 
-/** `unknown`: this node lacks a part of the key's archive. */
-export type ArchiveLookup = Receipt | 'absent' | 'unknown';
-
 /** What the proposer's own node knows at present. */
-export interface LocalKnowledge {
-  historyOf(current: Sibling | undefined): KeyHistory;
-  /** Searches the receipts that have left the version (./receipt-chunk.ts). */
-  lookUpArchived(current: Sibling | undefined, idempotencyKey: string): ArchiveLookup;
+export interface LocalKnowledge extends PastSources {
   paging?(): PageDrafts;
-  /**
-   * The floor of its acceptor. It has had each tombstone that was purged, since that requires all owners (rule
-   * floor-before-forgetting).
-   */
-  floor(): Timestamp;
   /** The latest timestamp of its hybrid logical clock. */
   latest(): Timestamp;
 }
@@ -135,17 +114,19 @@ export class Proposer<N> {
   private baseState: BaseState | undefined;
   private results: readonly RequestResult[] = [];
   /** For each request that was proposed, the version that its latest proposal was to replace. */
-  private proposalBases: readonly (Pick<BaseState, 'current'> | undefined)[] = [];
+  private proposalBases: readonly (ProposalBase | undefined)[] = [];
   private previousBases = this.proposalBases;
   private excluded: readonly number[] = [];
   private lazyUpdates: Updates | undefined;
-  private past: KnownPast = { current: undefined, history: undefined, origins: undefined };
+  private past: KeyPast;
 
   constructor(
     private readonly self: N,
     private readonly requests: readonly ProposedRequest[],
     private readonly local: LocalKnowledge,
-  ) {}
+  ) {
+    this.past = new KeyPast(undefined, local);
+  }
 
   /** A request that was proposed may take effect at any later time, even if this round fails. */
   hasProposed(index: number): boolean {
@@ -174,13 +155,13 @@ export class Proposer<N> {
 
   /** What each request would do to the version if it were the first. Errors: MissingPages. */
   evaluate(current: Sibling | undefined, nowMs: number): readonly RequestResult[] {
-    this.past = { current, history: undefined, origins: undefined };
+    this.past = new KeyPast(current, this.local);
     return mapWithPages(this.requests, (_, index) => this.resultOf(index, current, nowMs));
   }
 
   /** As {@link Proposer.needsVersion}, but evaluates only as many requests as it must. Errors: MissingPages. */
   needsVersionAfter(current: Sibling | undefined, nowMs: number): boolean {
-    this.past = { current, history: undefined, origins: undefined };
+    this.past = new KeyPast(current, this.local);
     return this.requests.some((_, index) => this.isNewVersion(index, this.resultOf(index, current, nowMs)));
   }
 
@@ -196,32 +177,28 @@ export class Proposer<N> {
 
   /** Any origin after this timestamp is valid for the version that was evaluated last. */
   get latestKnown(): Timestamp {
-    return Math.max(lastWrittenOf(this.past.current), this.origins.horizonAfterPurge, this.local.floor()) as Timestamp;
-  }
-
-  private get history(): KeyHistory {
-    this.past.history ??= this.local.historyOf(this.past.current);
-    return this.past.history;
-  }
-
-  private get origins(): Origins {
-    this.past.origins ??= Origins.of(this.past.current, this.local.floor());
-    return this.past.origins;
+    return Math.max(
+      lastWrittenOf(this.past.current),
+      this.past.origins.horizonAfterPurge,
+      this.local.floor(),
+    ) as Timestamp;
   }
 
   /** `chain`: what the earlier requests of the round have done. */
   private resultOf(index: number, current: Sibling | undefined, nowMs: number, chain?: VersionChain): RequestResult {
     const request = this.requests[index];
     if (request === undefined || this.excluded.includes(index)) return { verdict: 'unknown', current };
-    const { write, origin } = request;
+    const { write, origin, sent } = request;
     if (write === undefined) return { verdict: 'read', current };
     invariant(origin !== undefined, 'every write has an origin');
-    const receipt = chain?.receiptOf(write.idempotencyKey) ?? this.earlierReceiptOf(index, write, request, nowMs);
+    const receipt =
+      chain?.receiptOf(write.idempotencyKey) ??
+      this.past.findReceipt(write, origin, sent, this.proposalBases[index], nowMs);
     if (receipt === 'unknown') return { verdict: 'unknown', current };
-    const origins = chain?.origins ?? this.origins;
-    const isOutOfRange = this.isBehindHorizon(origin, origins) || this.isTooFarAhead(origin, nowMs);
+    const origins = chain?.origins ?? this.past.origins;
+    const isOutOfRange = this.past.isBehindHorizon(origin, origins) || this.isTooFarAhead(origin, nowMs);
     if (receipt === undefined && isOutOfRange) return { verdict: 'out-of-range', current };
-    const result = this.resultOfWrite(write, request.sent, current, nowMs, receipt);
+    const result = this.resultOfWrite(write, sent, current, nowMs, receipt);
     if (result.verdict === 'repeated') return result;
     if (isOutOfRange) return { verdict: 'out-of-range', current };
     if (!origins.isCancelled(origin)) return result;
@@ -243,51 +220,16 @@ export class Proposer<N> {
     }
     if (change.kind === 'put' && isPaged(change) && hasLeaseEnded(sent, current, this.local.floor()))
       return { verdict: 'late', current };
+    if (verdict === 'unmet' || verdict === 'unneeded') return { verdict, current: unlessExpired(current, nowMs) };
     if (change.kind !== 'update' || verdict !== 'change') return { verdict, current };
     const updated = this.updates.of(change, current, nowMs, write.ttlMs);
-    return { verdict: updated.change === undefined ? 'unneeded' : verdict, current, reply: updated.reply };
-  }
-
-  /** `unknown`: there is none, but a client may have had the write applied before. */
-  private earlierReceiptOf(
-    index: number,
-    write: LinearizableWrite,
-    { origin = NO_TIMESTAMP, sent }: ProposedRequest,
-    nowMs: number,
-  ): Receipt | 'unknown' | undefined {
-    const { idempotencyKey } = write;
-    // Most writes need no history: no client retries them, and the key was not written since their origin.
-    if (!hasClientKey(write)) return this.isWrittenSince(origin) ? this.history.receiptOf(idempotencyKey) : undefined;
-    const { current } = this.past;
-    // The history adds to the archive only if it must prove an age, or if another attempt may have been applied.
-    const needsHistory = sent !== NO_TIMESTAMP || this.isWrittenSince(origin);
-    const recent = needsHistory ? this.history.receiptOf(idempotencyKey) : receiptOf(current, write);
-    const found = recent ?? this.local.lookUpArchived(current, idempotencyKey);
-    if (typeof found !== 'string') return found;
-    return this.knowsAllRetries(index, sent, nowMs, found === 'absent') ? undefined : 'unknown';
-  }
-
-  private isWrittenSince(origin: Timestamp): boolean {
-    return lastWrittenOf(this.past.current) > origin;
-  }
-
-  private isBehindHorizon(origin: Timestamp, { horizon }: Origins): boolean {
-    return (
-      horizon > origin || this.local.floor() > origin || (this.isWrittenSince(origin) && this.history.horizon > origin)
-    );
+    if (updated.change !== undefined) return { verdict, current, reply: updated.reply };
+    return { verdict: 'unneeded', current: unlessExpired(current, nowMs), reply: updated.reply };
   }
 
   private isTooFarAhead(origin: Timestamp, nowMs: number): boolean {
     const earliest = origin - ORIGIN_AHEAD;
     return earliest > timestampAt(nowMs) && earliest > this.local.latest() && earliest > this.latestKnown;
-  }
-
-  /** Each retry by a client has an origin of its own, so only its age tells how far back the receipts must reach. */
-  private knowsAllRetries(index: number, sent: Timestamp, nowMs: number, isArchiveComplete: boolean): boolean {
-    const base = this.proposalBases[index];
-    // The history up to that version was checked when the write was first proposed.
-    if (base !== undefined) return this.history.isCompleteSince(base.current);
-    return sent === NO_TIMESTAMP ? isArchiveComplete : this.history.isCompleteSinceTime(sent, nowMs);
   }
 
   /** The origin of a hedge that changes nothing, unless it is cancelled already. */
@@ -346,8 +288,8 @@ export class Proposer<N> {
   propose(first: Dot): Sibling {
     invariant(this.baseState !== undefined && this.results.length === 0, 'a version is proposed once for each ballot');
     const { current, nowMs } = this.baseState;
-    if (this.past.current !== current) this.past = { current, history: undefined, origins: undefined };
-    const origins = this.origins.withoutOld(nowMs);
+    if (this.past.current !== current) this.past = new KeyPast(current, this.local);
+    const origins = this.past.origins.withoutOld(nowMs);
     const receiptChunk = nextChunk(current, first, nowMs);
     const chain = new VersionChain(current, this.ballot, first, nowMs, origins, receiptChunk);
     const proposalBases = [...this.proposalBases];
@@ -419,6 +361,10 @@ export class Proposer<N> {
     return voters.includes(this.self) && this.electorate?.isQuorum(voters) === true;
   }
 }
+
+/** An earlier write of the round may have expired at once. A write that has found no value must not return that one. */
+const unlessExpired = (current: Sibling | undefined, nowMs: number): Sibling | undefined =>
+  hasExpired(current, nowMs) ? undefined : current;
 
 /** Such a result says nothing about the key, so its version need not be chosen. */
 const isUndecided = ({ verdict }: RequestResult): boolean => verdict === 'unknown' || verdict === 'out-of-range';

@@ -251,6 +251,8 @@ export class RoundMachine {
     // A write that changes nothing must also void its earlier attempts, which may be stranded on a minority.
     if (state.kind !== 'chosen' && this.tasks.some(({ write }) => write !== undefined)) return PREPARE;
     if (state.kind === 'undecided') return read.hasFoundNothing ? this.readAgain(read) : PREPARE;
+    // The value has expired since the read judged it. No result may rest on that before the owners have agreed.
+    if (state.kind === 'chosen' && hasExpired(state.current, nowMs)) return PREPARE;
     const results = this.proposer.evaluate(state.kind === 'chosen' ? state.current : undefined, nowMs);
     return this.proposer.needsVersion(results) ? PREPARE : this.finish(results, state.quorum);
   }

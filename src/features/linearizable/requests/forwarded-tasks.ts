@@ -28,7 +28,7 @@ import { enqueueRequest, type ProposerDeps } from './proposers.ts';
 import type { Attempt } from './request-machine.ts';
 
 /** Forwards a linearizable request to its proposer. */
-export const AGREE = defineMethod('agree', 12, { batchId: 19, hasEpoch: true, hasDeadline: true });
+export const AGREE = defineMethod('agree', 12, { batchId: 19, hasEpoch: true, hasDeadline: true, keyOf: readAddress });
 
 /** A local attempt times out this long before its request, since only its own error tells whether it has proposed. */
 const LOCAL_MARGIN_MS = 2;

@@ -31,6 +31,7 @@ import { checkNotDeleting } from '../../../replica/deleted-buckets.ts';
 import type { NewVersions } from '../../../replica/writes/new-versions.ts';
 import { isRejection } from '../../../rpc/transport/rejection.ts';
 import { mayBeChosenLater } from '../paxos/acceptor.ts';
+import { IncrementUpdate } from '../paxos/increment-update.ts';
 import { type LinearizableWrite, lastWriteOf, receiptOf } from '../paxos/linearizable-write.ts';
 import { leaseEnded } from '../paxos/page-lease.ts';
 import { TOUCHED } from '../paxos/touch-update.ts';
@@ -38,7 +39,9 @@ import type { FastReadMachine } from '../proposer/fast-read-machine.ts';
 import { acceptsOneOwner, type LinearizableKey, type LinearizableOutcome } from '../proposer/key-queues.ts';
 import { fastRead } from '../proposer/paxos-round.ts';
 import type { ProposalStorage } from '../proposer/proposal-storage.ts';
+import { incrementOf, isLinearizableCounter, refusalOf } from './counters.ts';
 import { AttemptChannel } from './forwarded-tasks.ts';
+import { PreconditionFailed } from './precondition-failed.ts';
 import type { ProposerDeps } from './proposers.ts';
 import { RequestMachine, type RequestMessage, type RequestReply, type RequestResult } from './request-machine.ts';
 
@@ -60,6 +63,7 @@ export interface LinearizableDeps extends ProposerDeps {
   readonly valueBytes: number;
   readonly collections: CollectionValues;
   readonly touch: Update;
+  readonly checksum32: (bytes: Uint8Array) => number;
   readonly versions: Pick<NewVersions, 'digest'>;
 }
 
@@ -110,11 +114,7 @@ export async function writeLinearizable(
   requireServing(deps, request.bucket);
   rejectParameter(request.explain === true, 'explain');
   const { bucket, returnValue } = request;
-  const change = request.change.kind === 'touch' ? deps.touch : request.change;
-  if (change.kind === 'operate') {
-    const detail = `${bucket} is linearizable: counters, sets and maps need another bucket`;
-    throw new StoreError('wrong-type', detail, { outcome: 'not_applied', retryable: false });
-  }
+  const change = changeOf(deps, request);
   if (request.context !== undefined) {
     const detail = `${bucket} is linearizable: send If-Match with the ETag of the read instead of its Causal-Context`;
     throw new StoreError('conflict', detail, { field: 'Causal-Context', outcome: 'not_applied', retryable: false });
@@ -127,34 +127,58 @@ export async function writeLinearizable(
     ttlMs: ttlMsOf(view, request),
     // Every write needs a key, by which proposers recognize this node's own hedges.
     idempotencyKey: request.idempotencyKey ?? deps.newIdempotencyKey(),
-    // The digest detects a reused key. A generated key is never reused, and an update gets its tag later.
-    tag: request.idempotencyKey === undefined || change.kind === 'update' ? 0 : deps.versions.digest({ change }),
+    tag: tagOf(deps, request, change),
   };
   const due = request.staged && (await stage(deps, request, request.staged));
   const outcome = await coordinate(deps, request, total, write, batchSize, due);
   const { verdict, current, quorum } = outcome;
   if (verdict === 'late') throw leaseEnded();
   const found = valueIn(current);
-  if (change === deps.touch && verdict !== 'unmet') return resultOfTouch(write, outcome);
-  if (change.kind === 'update' && verdict !== 'unmet') {
+  if (verdict === 'mismatch') throw idempotencyMismatch();
+  if (verdict === 'unmet') throw await conditionFailure(deps, request, found);
+  if (change === deps.touch) return resultOfTouch(write, outcome);
+  if (change instanceof IncrementUpdate) {
+    if (verdict === 'unneeded') throw refusalOf(change, found);
+    const result = resultOfReceipt(write, outcome);
+    if (!returnValue || found === undefined || !isLinearizableCounter(found)) return result;
+    // A retry gets the current value, since its receipt has no room for the one that it left. The fence is its own.
+    const shown = { ...found, fencingToken: result.written?.fencingToken };
+    return { ...result, written: shown, siblings: [shown] };
+  }
+  if (change.kind === 'update') {
     const { reply } = outcome;
     const shortReply = reply === undefined ? (receiptOf(current, write)?.tag ?? 0) : 0;
     return { context: '', durable: 'flush', quorum, updated: { reply, shortReply } };
   }
-  if (verdict === 'unmet') {
-    if (!returnValue || found === undefined || !isPaged(found)) throw new PreconditionFailed(write, found, returnValue);
-    // The client must not get a head. If its pages cannot be read, the error without the value is enough.
-    const pages = deps.collections.readerOf(objectKey(bucket, request.key), request.timeoutMs);
-    const shown = await deps.collections.shownValue(found, pages, deps.valueBytes).catch((error: unknown) => {
-      if (!(error instanceof StoreError)) throw error;
-    });
-    throw new PreconditionFailed(write, shown ?? found, shown !== undefined);
-  }
-  if (verdict === 'mismatch') throw idempotencyMismatch();
   const returned = verdict === 'repeated' ? valueWrittenBy(write, current) : found;
   if (returned === undefined) return { context: '', durable: 'flush', quorum };
   const result: WriteResult = { context: '', durable: 'flush', quorum, written: returned };
   return returnValue ? { ...result, siblings: [returned] } : result;
+}
+
+function changeOf(deps: LinearizableDeps, { bucket, key, change }: WriteRequest): LinearizableWrite['change'] {
+  if (change.kind !== 'operate') return change.kind === 'touch' ? deps.touch : change;
+  const valueBytesMax = deps.replicas.capacity.valueBytesOf(objectKey(bucket, key));
+  return incrementOf(deps.checksum32, valueBytesMax, requireView(deps), bucket, change);
+}
+
+/** The digest detects a reused key. A generated key is never reused, and most updates get their tag later. */
+function tagOf(deps: LinearizableDeps, { idempotencyKey }: WriteRequest, change: LinearizableWrite['change']): number {
+  if (change.kind === 'update') return change.digest ?? 0;
+  return idempotencyKey === undefined ? 0 : deps.versions.digest({ change });
+}
+
+async function conditionFailure(deps: LinearizableDeps, request: WriteRequest, found: SiblingView | undefined) {
+  const { bucket, key, condition, returnValue, timeoutMs } = request;
+  const other = found === undefined ? 'the key has no value' : 'the key has another value';
+  const detail = condition?.kind === 'absent' ? 'the key already has a value' : other;
+  if (!returnValue || found === undefined || !isPaged(found)) return new PreconditionFailed(detail, found, returnValue);
+  // The client must not get a head. If its pages cannot be read, the error without the value is enough.
+  const pages = deps.collections.readerOf(objectKey(bucket, key), timeoutMs);
+  const shown = await deps.collections.shownValue(found, pages, deps.valueBytes).catch((error: unknown) => {
+    if (!(error instanceof StoreError)) throw error;
+  });
+  return new PreconditionFailed(detail, shown ?? found, shown !== undefined);
 }
 
 function idempotencyMismatch(): StoreError {
@@ -163,9 +187,7 @@ function idempotencyMismatch(): StoreError {
   return new StoreError('idempotency-mismatch', detail, details);
 }
 
-/**
- * Returns the dot and fencing token of the touch, even if other writes have followed. Errors: not-found, wrong-type.
- */
+/** Errors: not-found, wrong-type. */
 function resultOfTouch(write: LinearizableWrite, outcome: LinearizableOutcome): WriteResult {
   const { verdict, current, quorum } = outcome;
   if (verdict === 'unneeded') {
@@ -173,8 +195,14 @@ function resultOfTouch(write: LinearizableWrite, outcome: LinearizableOutcome): 
     if (isAbsent(current)) throw new StoreError('not-found', 'the key does not exist', details);
     throw new StoreError('wrong-type', 'the key holds a hash with expiring fields: use EXPIRE', details);
   }
+  if (receiptOf(current, write)?.tag !== TOUCHED) throw idempotencyMismatch();
+  return resultOfReceipt(write, outcome);
+}
+
+/** Returns the dot and fencing token of the write, even if other writes have followed. */
+function resultOfReceipt(write: LinearizableWrite, { current, quorum }: LinearizableOutcome): WriteResult {
   const receipt = receiptOf(current, write);
-  if (receipt?.tag !== TOUCHED) throw idempotencyMismatch();
+  if (receipt === undefined) return { context: '', durable: 'flush', quorum };
   const { dot, timestamp: fencingToken } = receipt;
   const written = { ...NO_CONTENT, dot, timestampMs: timestampMs(fencingToken), fencingToken };
   return { context: '', durable: 'flush', quorum, written };
@@ -209,7 +237,7 @@ function coordinate(
   const partition = deps.partitionOf(key);
   const ageMs = ('ageMs' in request ? request.ageMs : undefined) ?? 0;
   const sent = due ?? (isOfUnknownAge(request) ? NO_TIMESTAMP : timestampAt(deps.peerClocks.nowMs() - ageMs));
-  const withValue = !('change' in request) || request.returnValue;
+  const withValue = !('change' in request) || request.returnValue || request.change.kind === 'operate';
   const task = { epoch: view.epoch, partition, key, write, level, sent, withValue };
   const machine = new RequestMachine({
     write,
@@ -258,19 +286,6 @@ function fastReadOf(deps: LinearizableDeps, view: MembershipView, key: Lineariza
   } catch (error) {
     if (error instanceof StoreError && isRejection(error.code)) return undefined;
     throw error;
-  }
-}
-
-export class PreconditionFailed extends StoreError {
-  constructor(
-    { condition }: LinearizableWrite,
-    readonly current: SiblingView | undefined,
-    /** Whether the client has requested the current value. */
-    readonly returnsValue: boolean,
-  ) {
-    const found = current === undefined ? 'the key has no value' : 'the key has another value';
-    const detail = condition?.kind === 'absent' ? 'the key already has a value' : found;
-    super('precondition-failed', detail, { outcome: 'not_applied', retryable: false });
   }
 }
 

@@ -1,0 +1,64 @@
+/** A counter in a linearizable bucket is a plain value: an integer in decimal, as Redis' `INCRBY` stores it. */
+
+import { ByteReader, ByteWriter, bufferOf } from '../../../core/bytes.ts';
+import type { CurrentValue, Update, Updated } from '../../../core/key-change.ts';
+
+/** The input of a touch begins with 0, and that of Redis commands with 2 or 3. */
+const INCREMENT = 1;
+/** Legacy: 0.8.0 takes the input for Redis commands, and must fail to decode it. Can go with protocol 19. */
+const NAME = 'counter';
+const DIGITS_MAX = String(Number.MIN_SAFE_INTEGER).length;
+const NO_REPLY = new Uint8Array(0);
+
+type Checksum = (bytes: Uint8Array) => number;
+
+/** Adds to a counter. It changes nothing if the key holds something else, or the sum is out of bounds or too long. */
+export class IncrementUpdate implements Update {
+  readonly kind = 'update';
+  readonly input: Uint8Array;
+  readonly digest: number;
+
+  constructor(
+    checksum32: Checksum,
+    private readonly valueBytesMax: number,
+    private readonly by: number,
+    private readonly min = Number.MIN_SAFE_INTEGER,
+    private readonly max = Number.MAX_SAFE_INTEGER,
+  ) {
+    const out = new ByteWriter().signed(by).signed(min).signed(max);
+    this.digest = checksum32(out.view()) >>> 0;
+    this.input = new ByteWriter().u8(INCREMENT).string(NAME).raw(out.view()).copy();
+  }
+
+  /** Undefined for the input of another update. Errors: DecodeError. */
+  static read(checksum32: Checksum, valueBytesMax: number, input: Uint8Array): IncrementUpdate | undefined {
+    const source = new ByteReader(input);
+    if (source.u8() !== INCREMENT || source.string() !== NAME) return undefined;
+    return new IncrementUpdate(checksum32, valueBytesMax, source.signed(), source.signed(), source.signed());
+  }
+
+  apply(before: CurrentValue | undefined): Updated {
+    const unchanged = { change: undefined, lifeMs: undefined, reply: NO_REPLY, shortReply: this.digest };
+    const count = countIn(before);
+    if (count === undefined || this.violationAt(count) !== undefined) return unchanged;
+    const value = Buffer.from(String(count + this.by));
+    if (value.length > Math.max(this.valueBytesMax, before?.value.length ?? 0)) return unchanged;
+    const { contentType = 'application/json', meta = [] } = before ?? {};
+    return { ...unchanged, change: { kind: 'put', value, contentType, meta } };
+  }
+
+  /** Undefined if the sum is within the bounds. */
+  violationAt(count: number): string | undefined {
+    if (count + this.by < this.min) return `the counter would be below ${this.min}`;
+    return count + this.by > this.max ? `the counter would be above ${this.max}` : undefined;
+  }
+}
+
+/** 0 for a missing value. Undefined if the value is no counter. */
+export function countIn(current: Pick<CurrentValue, 'value'> | undefined): number | undefined {
+  if (current === undefined) return 0;
+  if (current.value.length > DIGITS_MAX) return undefined;
+  const text = bufferOf(current.value).toString('latin1');
+  const count = Number(text);
+  return Number.isSafeInteger(count) && String(count) === text ? count : undefined;
+}

@@ -1,0 +1,175 @@
+/** What a back end for orders needs, and the recipes of docs/modelling.md with a crash after each of their requests. */
+import { readFileSync } from 'node:fs';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { QuorateClient, UNCHANGED } from '../../../src/quorate.ts';
+import { RealCluster } from '../support/real-cluster.ts';
+
+let cluster: RealCluster;
+let client: QuorateClient;
+
+beforeAll(async () => {
+  cluster = await RealCluster.create({ nodes: 3 });
+  await cluster.start();
+  client = new QuorateClient([cluster.url('n1')]);
+  for (const name of ['stock', 'inventory', 'seats', 'holds'])
+    await client.bucket(name).configure({ conflict: 'linearizable' });
+});
+afterAll(() => cluster.remove());
+
+const jsonAt = (bucket: string, key: string) =>
+  client.get(bucket, key).then((read) => read.kind === 'value' && read.json());
+
+async function post(path: string, body: object) {
+  const headers = { 'content-type': 'application/json' };
+  const response = await fetch(`${cluster.url('n2')}/v1/${path}`, {
+    method: 'POST',
+    headers,
+    body: JSON.stringify(body),
+  });
+  return response.json();
+}
+
+describe('a counter with bounds', () => {
+  it('is a plain value, and a refusal tells it', async () => {
+    const counter = client.counter('stock', 'pear');
+    expect(await counter.increment(3, { max: 3 })).toBe(3);
+    await client.put('stock', 'pear', '1', { ifMatch: (await client.get('stock', 'pear')).etag });
+    const refusal = { status: 412, outcome: 'not_applied', present: { value: '1' } };
+    await expect(counter.increment(-2, { min: 0 })).rejects.toMatchObject({ problem: refusal });
+    expect(await post('types/counter/stock/pear', { increment: 1, max: 1 })).toMatchObject(refusal);
+    const sale = (increment: number) =>
+      ({ op: 'update', key: 'pear', type: 'counter', operation: { increment, min: 0 } }) as const;
+    expect(await client.batch('stock', [sale(-2), sale(-1)])).toMatchObject([
+      { error: { problem: refusal } },
+      { kind: 'written' },
+    ]);
+    expect(await counter.get()).toBe(0);
+  });
+
+  it.each([
+    ['counter/plain', { increment: 1, max: 5 }, 'conditional-unsupported', 'max'],
+    ['counter/stock', { increment: 1, min: null }, 'bad-body', 'min'],
+    ['counter/stock', { increment: 1, min: 2, max: 1 }, 'bad-body', 'max'],
+    ['map/plain', { update: { a: { increment: 1, min: 0 } } }, 'bad-body', 'update.a.min'],
+  ])('is refused at %s with %j', async (path, body, code, field) => {
+    expect(await post(`types/${path}/k`, body)).toMatchObject({ code, field });
+  });
+});
+
+describe('update', () => {
+  it('takes at most two rounds for each of many concurrent calls', async () => {
+    let rounds = 0;
+    const add = () =>
+      client.update('stock', 'busy', ([count]) => {
+        rounds++;
+        return { json: Number(count?.json() ?? 0) + 1 };
+      });
+    await Promise.all(Array.from({ length: 200 }, add));
+    expect(await client.counter('stock', 'busy').get()).toBe(200);
+    expect(rounds).toBeLessThanOrEqual(400);
+  });
+
+  it('merges more concurrent calls than a key may have siblings', async () => {
+    const add = (_: unknown, item: number) =>
+      client.update('plain', 'busy', (lists) => ({
+        json: [...new Set([...lists.flatMap((list) => list.json()), item])],
+      }));
+    await Promise.all(Array.from({ length: 200 }, add));
+    expect(await jsonAt('plain', 'busy')).toHaveLength(200);
+  });
+
+  it('gives up after its attempts', async () => {
+    const overtaken = () =>
+      client
+        .counter('stock', 'lost')
+        .increment()
+        .then(() => 'mine');
+    await expect(client.update('stock', 'lost', overtaken, { attempts: 2 })).rejects.toThrow(
+      'raise the option attempts',
+    );
+    expect(await client.counter('stock', 'lost').get()).toBe(2);
+  });
+
+  it.each(['stock', 'plain'])('can leave a key in %s as it is', async (bucket) => {
+    await client.put(bucket, 'kept', 'v');
+    const etag = async () => (await fetch(`${cluster.url('n2')}/v1/kv/${bucket}/kept`)).headers.get('etag');
+    const before = String(await etag());
+    expect(await client.update(bucket, 'kept', () => UNCHANGED)).toMatchObject({ kind: 'value' });
+    expect(await etag()).toBe(before);
+  });
+});
+
+describe('a POST with a prefix', () => {
+  it('chooses a key that begins with it, and the same one for a retry', async () => {
+    const send = (idempotencyKey?: string) => client.post('chat~room', 'hi', { prefix: 'röom 7/', idempotencyKey });
+    const keys = [await send(), await send('a'), await send('a')].map(({ key }) => key);
+    expect(keys).toEqual([expect.stringMatching(/^röom 7\/\w{26}$/), keys[2], keys[1]]);
+    expect((await client.list('chat~room', { prefix: 'röom 7/' })).keys).toEqual(keys.slice(0, 2).sort());
+  });
+
+  it.each(['a/../', 'x'.repeat(999)])('is refused if no key could begin so', async (prefix) => {
+    expect(await post(`kv/plain?prefix=${prefix}`, {})).toMatchObject({ code: 'bad-parameter', field: 'prefix' });
+  });
+});
+
+/** The functions of a recipe, for a program that ends when it has sent so many requests. */
+function recipe(name: string, requests = Infinity) {
+  const page = readFileSync(new URL('../../../docs/modelling.md', import.meta.url), 'utf8');
+  const code = page.split(`// ${name}.mjs\n`)[1]?.split('```')[0] ?? '';
+  const names = Array.from(
+    code.matchAll(/^export async function (\w+)/gm),
+    ([, one]) => `${one}: ${one}.bind(null, client)`,
+  );
+  const build = new Function(
+    'client',
+    'UNCHANGED',
+    `${code.replace(/^import .*|^export /gm, '')}; return { ${names} }`,
+  );
+  return build(new CrashingClient(requests), UNCHANGED);
+}
+
+class CrashingClient extends QuorateClient {
+  constructor(requests: number) {
+    super([cluster.url('n3')]);
+    const send = this.calls.send.bind(this.calls);
+    let left = requests;
+    this.calls.send = async (...call) => {
+      const response = left > 0 ? await send(...call) : undefined;
+      if (--left <= 0 || response === undefined) throw new Error('crash');
+      return response;
+    };
+  }
+}
+
+describe('after a crash', () => {
+  it.each([1, 2, 3])('at request %i, a repeated order takes its stock once', async (at) => {
+    const item = `apple-${at}`;
+    await client.counter('inventory', item).increment(3);
+    await expect(recipe('stock', at).order(`order-${at}`, item, 2)).rejects.toThrow('crash');
+    const { order } = recipe('stock');
+    expect([await order(`order-${at}`, item, 2), await order(`other-${at}`, item, 2)]).toEqual([true, false]);
+    expect(await client.counter('inventory', item).get()).toBe(1);
+    expect(await jsonAt('orders', `order-${at}/${item}`)).toBe(2);
+    await expect(order(`order-${at}`, item, 1)).rejects.toThrow('another count');
+  });
+
+  it.each([1, 2, 3, 4, 5])('at request %i, the seats of a reservation become free', async (at) => {
+    const [a, b, c] = ['a', 'b', 'c'].map((row) => `${row}${at}`);
+    await expect(recipe('seats', at).reserve([a, b], '1s')).rejects.toThrow('crash');
+    const { reserve, confirm } = recipe('seats');
+    const book = async (...seats: unknown[]) => confirm((await reserve(seats, '5m')) ?? 'none');
+    await expect.poll(() => book(a, b), { timeout: 20_000 }).toBe(true);
+    expect([await book(c, b), await book(c)]).toEqual([false, true]);
+  });
+
+  it.each([
+    [1, 'old'],
+    [2, 'new'],
+  ])('at request %i, a look-up finds the user only by the %s city', async (at, current) => {
+    const { save, livingIn } = recipe('users');
+    await save({ id: `ada-${at}`, city: `old/${at}` });
+    await expect(recipe('users', at).save({ id: `ada-${at}`, city: `new/${at}` })).rejects.toThrow('crash');
+    const found = [...(await livingIn(`old/${at}`)), ...(await livingIn(`new/${at}`))];
+    expect(found).toEqual([{ id: `ada-${at}`, city: `${current}/${at}` }]);
+  });
+});

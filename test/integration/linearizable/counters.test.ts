@@ -1,0 +1,122 @@
+import { expect, it } from 'vitest';
+import type { WriteRequest } from '../../../src/coordinator/api.ts';
+import { InProcessCluster } from '../../support/in-process-cluster.ts';
+import { redisUpdate } from '../../support/redis-updates.ts';
+import { errorOf, get, incrementBy, put, remove, valuesOf } from '../../support/requests.ts';
+
+const add = (by: number, more: Partial<WriteRequest> = {}, bounds: object = { min: 0 }) =>
+  put('k', '', { change: incrementBy(by, bounds), returnValue: true, ...more });
+
+async function start(prepare = (_: InProcessCluster): unknown => undefined) {
+  const cluster = new InProcessCluster({ nodes: 5, partitions: 1 });
+  prepare(cluster);
+  await cluster.start();
+  await cluster.settle(cluster.node('n1').api.putBucket('b', { conflict: 'refuse' }, 2000));
+  await cluster.pass(400);
+  let turn = 0;
+  /** Of each running node in turn. */
+  const keys = () => {
+    const running = cluster.ids.filter((id) => cluster.isRunning(id));
+    return cluster.node(running[turn++ % running.length] ?? '').api.keys;
+  };
+  return {
+    cluster,
+    keys,
+    write: async (request: WriteRequest) =>
+      valuesOf({ siblings: [], ...(await cluster.settle(keys().write(request))) }),
+    failure: (request: WriteRequest) => cluster.settle(errorOf(keys().write(request))),
+    values: async () => valuesOf(await cluster.settle(keys().get(get('k')))),
+  };
+}
+
+it('concurrent sales through all nodes take exactly the stock', async () => {
+  const { cluster, keys, write, values } = await start();
+  await write(put('k', '70'));
+  const sales = await cluster.settle(Promise.allSettled(Array.from({ length: 100 }, () => keys().write(add(-1)))));
+  const refusals = sales.flatMap((one) => (one.status === 'rejected' ? [one.reason] : []));
+  expect(refusals.map(({ code, current }) => `${code} ${current.value}`)).toEqual(
+    Array(30).fill('precondition-failed 0'),
+  );
+  expect(await values()).toEqual(['0']);
+});
+
+it('a retry returns the current value, with two nodes down and after their return', async () => {
+  const { cluster, write } = await start();
+  const { owners } = cluster.node('n1').api.ringOf('b', 'k');
+  const down = [owners[0] ?? '', cluster.ids.find((id) => !owners.includes(id)) ?? ''];
+  await write(add(31));
+  expect(await write(add(-1, { idempotencyKey: 'sale' }))).toEqual(['30']);
+  for (const id of down) await cluster.crash(id);
+  for (let i = 0; i < 30; i++) await write(add(-1, { idempotencyKey: `other ${i}` }));
+  expect(await write(add(-1, { idempotencyKey: 'sale' }))).toEqual(['0']);
+  await cluster.start(down);
+  await cluster.pass(3000);
+  for (const _ of cluster.ids) expect(await write(add(-1, { idempotencyKey: 'other 0' }))).toEqual(['0']);
+  await write(remove('k'));
+  expect(await write(add(-1, { idempotencyKey: 'sale' }))).toEqual([]);
+});
+
+it('a reused Idempotency-Key reports no sale, and a refusal is not remembered', async () => {
+  const { write, failure, values } = await start();
+  const [ofPut, ofSale] = [{ idempotencyKey: 'put' }, { idempotencyKey: 'sale' }];
+  expect(await failure(add(-1, ofSale))).toMatchObject({ code: 'precondition-failed', current: undefined });
+  await write(put('k', '5', ofPut));
+  await write(add(-1, ofSale));
+  for (const other of [add(-1, ofPut), add(-2, ofSale), add(-1, ofSale, { min: 1 }), put('k', '4', ofSale)])
+    expect((await failure(other)).code).toBe('idempotency-mismatch');
+  expect(await values()).toEqual(['4']);
+});
+
+it('shares its number with Redis, and leaves other values alone', async () => {
+  const { write, failure, values } = await start();
+  await write(add(5));
+  await write(put('k', '', { change: redisUpdate([['INCRBY', '2']]) }));
+  expect(await write(add(1, {}, { max: 8 }))).toEqual(['8']);
+  expect((await failure(add(1, {}, { max: 8 }))).message).toBe('the counter would be above 8');
+  expect((await failure(add(Number.MAX_SAFE_INTEGER))).code).toBe('precondition-failed');
+  for (const text of ['', 'milk', '1.5', '01', '-0', '1e3', '5\n', '9007199254740993']) {
+    await write(put('k', text));
+    expect([(await failure(add(1))).code, await values()]).toEqual(['wrong-type', [text]]);
+  }
+});
+
+it('an expired counter is 0', async () => {
+  const { cluster, write, failure } = await start();
+  await write(add(5, { ttlMs: 1000 }));
+  await cluster.pass(1100);
+  expect(await failure(add(-1))).toMatchObject({ code: 'precondition-failed', current: undefined });
+  expect(await write(add(1))).toEqual(['1']);
+});
+
+it('so is one that expires within the round of the increment', async () => {
+  const { cluster, keys, write } = await start();
+  await write(add(1));
+  const node = keys();
+  const writes = [add(1), put('k', '5', { ttlMs: Date.UTC(2002, 0) }), add(-1)].map((one) => node.write(one));
+  const [, , sale] = await cluster.settle(Promise.allSettled(writes));
+  expect(sale).toMatchObject({ reason: { code: 'precondition-failed', current: undefined } });
+});
+
+it('no other write of that round shows the expired value', async () => {
+  const { cluster, keys, write } = await start();
+  await write(add(1));
+  const node = keys();
+  const conditional = put('k', '6', { condition: { kind: 'present' }, returnValue: true });
+  const writes = [add(1), put('k', '5', { ttlMs: Date.UTC(2002, 0) }), conditional, remove('k')];
+  const [, , refused, deleted] = await cluster.settle(Promise.allSettled(writes.map((one) => node.write(one))));
+  expect(refused).toMatchObject({ reason: { code: 'precondition-failed', current: undefined } });
+  expect(deleted?.status === 'fulfilled' && deleted.value.written).toBeUndefined();
+});
+
+it('does not grow beyond the valueBytes of its bucket', async () => {
+  const { cluster, write, failure } = await start();
+  await write(add(999));
+  await cluster.settle(cluster.node('n1').api.putBucket('b', { valueBytes: 2 }, 2000));
+  for (const _ of cluster.ids) expect((await failure(add(1))).code).toBe('value-too-large');
+  expect([await write(add(-1)), await write(add(-990)), await write(add(2))]).toEqual([['998'], ['8'], ['10']]);
+});
+
+it('is refused until all members are upgraded', async () => {
+  const { failure } = await start(({ versions }) => versions.set('n5', { least: 19, latest: 19, release: '0.8.0' }));
+  expect(await failure(add(1))).toMatchObject({ code: 'conflict', message: expect.stringContaining('upgrade n5') });
+});
