@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { messageOf } from '../../src/contracts/errors.ts';
 import type { LocalCluster } from '../../src/testing/local-cluster.ts';
 import { until } from '../../src/testing/until.ts';
 import { type Metrics, metric, metricsOf, sentBytes } from '../cluster/metrics.ts';
@@ -10,6 +11,8 @@ import { quorate } from '../stores/quorate.ts';
 /** The node that goes and comes back. */
 export const AWAY = 'n3';
 const HEALED_WITHIN_MS = 300_000;
+/** Of the differences that are left after that time. */
+const SHOWN_MAX = 10;
 const CONNECTIONS = 64;
 
 const Sync = z.object({
@@ -80,7 +83,17 @@ export function repairCluster(nodes: LocalCluster, valueBytes: number) {
     },
 
     /** Resolves once no node knows of any difference from another, nor keeps anything for one. */
-    healed: () => healing(async () => (await differences(ids, ids))?.length === 0),
+    async healed(): Promise<void> {
+      let left: readonly string[] | undefined;
+      const isHealed = async (): Promise<boolean> => {
+        left = await differences(ids, ids);
+        return left?.length === 0;
+      };
+      await until(isHealed, HEALED_WITHIN_MS, 'all replicas are equal').catch((error: unknown) => {
+        if (left === undefined) throw error;
+        throw new Error(`${messageOf(error)}; last seen: ${left.slice(0, SHOWN_MAX).join(', ')}`);
+      });
+    },
   };
 }
 

@@ -35,7 +35,7 @@ export function createSyncState({ ports, common }: NodeBase, { replicas }: Repli
   const limits = ports.exchange ?? SYNC_LIMITS;
   const runId = new ByteReader(common.random.bytes(4)).u32();
   const scan = new ContentScan({ ...common, replicas, keys: ports.exchange?.keys ?? SCANNED_KEYS });
-  const inSync = new InSyncPeers({ ...common, scan });
+  const inSync = new InSyncPeers({ ...common, replicas, scan });
   return { digest: clockDigest(ports.hash64), contents, limits, runId, scan, inSync };
 }
 

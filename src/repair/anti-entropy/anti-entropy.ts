@@ -213,13 +213,14 @@ export class AntiEntropy {
     const view = currentView();
     if (view === undefined) return;
     this.session.endCatchUp(view);
+    // In every round, because a late reply can bring one back.
+    for (const replica of replicas.all()) replica.sync.forgetFormerPeers(view, self);
     const current = inSync.current();
     if (isSameSyncPoint(this.cleanedAt, current)) return;
     const areLogsHalfFull = [...replicas.all()].some(({ dotLog }) => dotLog.isHalfFull);
     if (areLogsHalfFull) this.trimDotLogs(view);
     let isClean = !areLogsHalfFull;
     const endMs = this.deps.clock.monotonicMs() + STRIP_SLICE_MS;
-    for (const replica of replicas.all()) replica.sync.forgetFormerPeers(view, self);
     for (const partition of view.partitionsOf(self)) {
       if (replicas.of(partition).contexts.count > 0)
         await runOrLog(logger, partition, () => this.strip(partition, endMs));

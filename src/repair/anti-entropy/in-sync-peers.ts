@@ -1,6 +1,7 @@
 import type { Sequence, Store } from '../../contracts/ports.ts';
 import type { Epoch, NodeId } from '../../core/ids.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
+import type { Replicas } from '../../replica/replicas.ts';
 import type { ContentScan } from './content-scan.ts';
 
 /** Everything that the result of a sync depends on. */
@@ -12,6 +13,7 @@ export interface SyncPoint {
 
 export interface InSyncPeersDeps {
   readonly store: Pick<Store, 'lastSequence'>;
+  readonly replicas: Pick<Replicas, 'all'>;
   readonly scan: Pick<ContentScan, 'mismatches'>;
   readonly currentView: () => MembershipView | undefined;
 }
@@ -46,7 +48,12 @@ export class InSyncPeers {
   /** Whether this node is unchanged since the last sync without differences. The peer may have changed. */
   isUnchanged(peer: NodeId, epoch: Epoch): boolean {
     const then = this.since.get(peer);
-    return then?.view?.epoch === epoch && isSameSyncPoint(then, this.current());
+    return then?.view?.epoch === epoch && isSameSyncPoint(then, this.current()) && !this.seemsToDiffer(peer);
+  }
+
+  /** A late message can show an outdated clock of the peer. Only another comparison corrects that. */
+  private seemsToDiffer(peer: NodeId): boolean {
+    return [...this.deps.replicas.all()].some(({ sync }) => sync.peers.get(peer)?.divergedSinceMs !== undefined);
   }
 }
 

@@ -89,7 +89,7 @@ async function query(
     },
     hasIncarnation: () => hasIncarnation,
     noteInSync: () => undefined,
-    inSync: new InSyncPeers({ store, scan: { mismatches: 0 }, currentView: () => undefined }),
+    inSync: new InSyncPeers({ store, replicas, scan: { mismatches: 0 }, currentView: () => undefined }),
     retirements: () => [retirement],
   });
   let reply: ByteReader | undefined;

@@ -1,6 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
+import { isOwnershipStable } from '../../../src/core/cluster/ownership-change.ts';
+import { partition } from '../../../src/core/ids.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
-import { requestMethod } from '../../support/messages.ts';
+import { callIdOf, isProposal, isReply, requestMethod, withoutDeadline } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';
 import { put } from '../../support/requests.ts';
 
@@ -64,5 +66,61 @@ describe('what owners say of each other', () => {
     expect(api('n1').sync().oldestMs).toBe((oldestMs ?? 0) + 5000);
     await cluster.start(['n3']);
     await cluster.until(() => api('n1').sync().oldestMs === null, 'n3 to have all', 10_000);
+  });
+});
+
+describe('a difference that a late message shows', () => {
+  const differences = () => cluster.ids.flatMap((id) => api(id).sync().partitions);
+  let late: readonly [from: string, to: string, message: Uint8Array] | undefined;
+
+  beforeEach(async () => {
+    late = undefined;
+    cluster = new InProcessCluster({ partitions: 1 });
+    await cluster.start();
+    await cluster.pass(4000);
+  });
+
+  it('is not reported for ever by owners that have since found that they have the same', async () => {
+    const writes: readonly (number | undefined)[] = [METHOD.replicate, METHOD.replicateAll];
+    cluster.loses = (from, to, message) => {
+      if (from !== 'n2' || requestMethod(message) !== METHOD.missing)
+        return to === 'n2' && writes.includes(requestMethod(message));
+      late = [from, to, withoutDeadline(message)];
+      return true;
+    };
+    await writeSome(['a']);
+    await cluster.until(() => late !== undefined, 'n2 to ask for the write');
+    cluster.loses = () => false;
+    await cluster.pass(20_000);
+    expect(differences()).toEqual([]);
+    cluster.send(...(late ?? expect.unreachable()));
+    await cluster.until(() => differences().length > 0, 'the message to arrive');
+    await cluster.pass(10_000);
+    expect(differences()).toEqual([]);
+  });
+
+  it('is not reported for ever about a node that has dropped the partition', async () => {
+    const [owner = '', , former = ''] = api('n1').ringOf('b', 'a').owners;
+    const state = () => cluster.node(owner).membership.view?.state ?? expect.unreachable();
+    await writeSome(['a']);
+    await cluster.settle(api(owner).changes.stage({ kind: 'replication', n: 2 }, 5000));
+    await cluster.settle(api(owner).changes.apply(api(owner).cluster().epoch, 5000));
+    await cluster.until(() => state().ownership[0]?.former !== undefined, 'the partition to be switched');
+    cluster.loses = (from, _to, message) => from === former && isProposal(message);
+    await cluster.until(() => cluster.store(former).causalClock(partition(0)).length === 0, 'the drop');
+    let syncId: number | undefined;
+    cluster.loses = (from, to, message) => {
+      if (late !== undefined) return false;
+      if (from === owner && to === former && requestMethod(message) === METHOD.sync) syncId = callIdOf(message);
+      if (from === former && to === owner && isReply(message) && callIdOf(message) === syncId)
+        late = [from, to, Uint8Array.from(message)];
+      return late !== undefined || (from === former && isProposal(message));
+    };
+    await cluster.until(() => isOwnershipStable(state()), 'all to know of the drop');
+    await cluster.pass(3000);
+    cluster.send(...(late ?? expect.unreachable()));
+    await cluster.until(() => differences().length > 0, 'the message to arrive');
+    await cluster.pass(10_000);
+    expect(differences()).toEqual([]);
   });
 });
