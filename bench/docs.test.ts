@@ -55,7 +55,7 @@ describe('the command', () => {
     expect(await pages()).toEqual([EMPTY, EMPTY, EMPTY]);
     expect(await update(false)).toBe(0);
     expect(await pages()).toEqual([
-      expect.stringContaining('[about 9,800 writes or '),
+      expect.stringContaining('[9,820 writes or '),
       expect.stringContaining('[report](../../report.json)'),
       expect.stringContaining('No long run of release '),
     ]);

@@ -8,6 +8,7 @@ import { addBadNode } from './bad-node/command.ts';
 import { addChurn } from './churn/command.ts';
 import { benchCommand } from './command/options.ts';
 import { type DocsOptions, updateDocs } from './docs.ts';
+import { addLarge } from './large/command.ts';
 import { bench } from './parts/bench.ts';
 import { addQuorums } from './quorums/command.ts';
 import { addStaleness } from './quorums/staleness.ts';
@@ -35,7 +36,7 @@ command.commandsGroup('Commands:');
 addQuorums(command);
 addBadNode(command);
 for (const add of [addBatch, addConditional, addRedis, addCache, addChanges, addDataTypes]) add(command);
-for (const add of [addOverload, addRepair, addRebalance]) add(command);
+for (const add of [addOverload, addRepair, addRebalance, addLarge]) add(command);
 command
   .command('compare <before> <after>')
   .description('two reports, as JSON, of the same load generator')

@@ -39,6 +39,16 @@ describe('the headline', () => {
     );
   });
 
+  it('states the worst row of the table, although each run has a worse fault', () => {
+    const reportOf = (freezeMs: number, killMs: number) => {
+      const freeze = { fault: 'freeze', ...aMeasured({ p99Ms: freezeMs }) } as const;
+      return aBadNodeReport({ runs: [aRun({ trials: [freeze, { fault: 'kill', ...aMeasured({ p99Ms: killMs }) }] })] });
+    };
+    const reports = [reportOf(30, 10), reportOf(10, 35)] as const;
+    expect(badNodeSection([reports], 'reports')).toContain('| is killed | 22.5 (10–35) |');
+    expect(badNodeHeadline([reports])).toContain('the p99 is 22.5 ms');
+  });
+
   it('warns exactly if the machine was busy in any run', () => {
     const withShare = (busyShare: number) =>
       badNodeHeadline([[BESIDE, { ...BESIDE, machine: { ...BESIDE.machine, busyShare } }]]);
@@ -69,11 +79,6 @@ describe('the plot', () => {
     const linesOf = (panel: string) => [...panel.matchAll(/<path class="(quorate|leader) /g)].map(([, name]) => name);
     expect(panels.map(linesOf)).toEqual([['quorate'], ['leader', 'quorate']]);
     expect(panels.map((panel) => panel.includes('etcd was not measured'))).toEqual([true, false]);
-  });
-
-  it('has the runs of etcd from reports of their own as well', () => {
-    const [quorate, etcd] = [aBadNodeReport({ runs: [QUORATE] }), aBadNodeReport({ runs: [LEADER] })];
-    expect(badNodePlot([[quorate], [FIVE], [etcd]])).toBe(badNodePlot([[BESIDE]]));
   });
 
   it('marks failures, and draws a latency beyond the scale at its top', () => {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { isBusy, machineText } from '../report/method.ts';
 import { parseAs } from '../report/report-file.ts';
 import { markdownTable, markdownText } from '../report/table.ts';
-import { count, digits, NOT_MEASURED, plural, roughly, smallPercent } from '../report/units.ts';
+import { count, digits, NOT_MEASURED, plural, smallPercent } from '../report/units.ts';
 import { median } from '../statistics.ts';
 import { FAULTS } from './faults.ts';
 import { failedIn, requestsIn, worstP99Ms } from './figures.ts';
@@ -60,28 +60,27 @@ function repeatsIn(reports: Some<BadNodeReport>): readonly Some<Run>[] {
 
 const whileCalm = ({ calm }: Run): readonly Figures[] => calm.kinds;
 const whileBad = ({ trials }: Run): readonly Figures[] => trials.flatMap(({ kinds }) => kinds);
+const during = (name: FaultName) => (run: Run) => run.trials.find(({ fault }) => fault === name)?.kinds ?? [];
 
 /** Draws each store's median run by its highest p99. A median of timelines would erase the spikes of all of them. */
-export function badNodePlot([reports, ...others]: Reports): string {
-  const etcdAlone = others.filter(
-    ([{ runs, seconds }]) => runs[0]?.setup.store === 'etcd' && seconds === reports[0].seconds,
-  );
+export function badNodePlot([reports]: Reports): string {
   const middleOf = (runs: Some<Run>): Run =>
     [...runs].sort((a, b) => worstP99Ms(whileBad(a)) - worstP99Ms(whileBad(b)))[Math.floor(runs.length / 2)] ?? runs[0];
-  return latencyPlot([reports, ...etcdAlone].flatMap(repeatsIn).map(middleOf), reports[0].seconds);
+  return latencyPlot(repeatsIn(reports).map(middleOf), reports[0].seconds);
 }
 
-/** For the README: the medians of the first setup. */
+/** For the README: the healthy and the worst row of the table's first column. */
 export function badNodeHeadline([reports]: Reports): string {
   const runs = reports.flatMap((report) => report.runs.slice(0, 1));
   const [first] = runs;
   if (first?.setup.store !== 'quorate') throw new Error('no report of `bad-node` has a run of Quorate');
-  const p99 = (kindsOf: typeof whileCalm): string => `${roughly(median(runs.map(kindsOf).map(worstP99Ms)))} ms`;
+  const p99Ms = (kindsOf: typeof whileCalm): number => median(runs.map(kindsOf).map(worstP99Ms));
+  const worstMs = Math.max(...first.trials.map(({ fault }) => p99Ms(during(fault))));
   const faults = `[${plural(first.trials.length, 'fault')}](docs/inside/results.md#one-bad-node)`;
   const failed = failedText(runs.flatMap(whileBad)) ?? 'no request fails';
   return [
-    `At ${count(reports[0].ratePerS)} requests per second, ${first.setup.nodes} healthy nodes respond with a p99 of ${p99(whileCalm)}.`,
-    `Under the worst of ${faults} of one node, the p99 is ${p99(whileBad)}, and ${failed}.`,
+    `At ${count(reports[0].ratePerS)} requests per second, ${first.setup.nodes} healthy nodes respond with a p99 of ${digits(p99Ms(whileCalm))} ms.`,
+    `Under the worst of ${faults} of one node, the p99 is ${digits(worstMs)} ms, and ${failed}.`,
     ...(reports.some(wasBusy) ? ['**Other programs kept the machine busy, so these figures are unreliable.**'] : []),
   ].join(' ');
 }
@@ -91,7 +90,6 @@ export function badNodeSection(reports: Reports, link: string): string {
   const columns = reports.flatMap(repeatsIn);
   const cells = (kindsOf: (run: Run) => readonly Figures[]): readonly string[] =>
     columns.map((runs) => [p99Text(runs.map(kindsOf)), failedText(runs.flatMap(kindsOf))].filter(Boolean).join('; '));
-  const during = (name: FaultName) => (run: Run) => run.trials.find(({ fault }) => fault === name)?.kinds ?? [];
   const faults = FAULT_NAMES.filter((name) => columns.flat().flatMap(during(name)).length > 0);
   const rows = [
     ['the node', ...columns.map(([{ setup }]) => setupName(setup))],

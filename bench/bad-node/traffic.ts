@@ -27,7 +27,7 @@ export interface Outcome {
 }
 
 /** Writes each key once, so that a read that finds nothing is an error. */
-export const fillKeys = (store: Store, addresses: readonly string[]): Promise<void> =>
+export const fillKeys = (store: Store, addresses: readonly string[]): Promise<unknown> =>
   fill({ store, addresses, connections: 32, keys: KEYS, valueBytes: VALUE_BYTES });
 
 /** Writes and reads with the store's default consistency. */

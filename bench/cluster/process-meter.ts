@@ -6,6 +6,8 @@ export interface ProcessReading {
   readonly cpuUs: number;
   /** Resident memory that is no mapped file (RssAnon): heaps, buffers, stacks. */
   readonly anonBytes: number;
+  /** Fetched from the disk on its behalf, including read-ahead. */
+  readonly readBytes: number;
   /** Sent to the disk on its behalf, in whole pages; without the file system's own journal. */
   readonly writtenBytes: number;
 }
@@ -27,7 +29,7 @@ export class ProcessMeter {
     if (before === undefined || now === undefined) return undefined;
     const grown = (name: keyof ProcessReading): number =>
       now.reduce((sum, one, i) => sum + one[name] - (before[i]?.[name] ?? 0), 0);
-    return { cpuUs: grown('cpuUs'), writtenBytes: grown('writtenBytes') };
+    return { cpuUs: grown('cpuUs'), readBytes: grown('readBytes'), writtenBytes: grown('writtenBytes') };
   }
 }
 
@@ -81,6 +83,7 @@ function reading(pid: number): ProcessReading {
   return {
     cpuUs: (Number(fields[UTIME]) + Number(fields[STIME])) * US_PER_TICK,
     anonBytes: numberAfter('RssAnon', file('status')) * 1024,
+    readBytes: numberAfter('read_bytes', io),
     writtenBytes: numberAfter('write_bytes', io) - numberAfter('cancelled_write_bytes', io),
   };
 }

@@ -1,6 +1,6 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
 import type { Durability } from '../../src/contracts/ports.ts';
-import { majorityOf } from '../../src/core/quorum/quorum-spec.ts';
+import { isByZone, majorityOf, parseLevel } from '../../src/core/quorum/quorum-spec.ts';
 import { type Mix, YCSB } from '../load/operations.ts';
 import { type Distribution, GENERATORS, type GeneratorName } from '../report/bench-report.ts';
 import { httpAddress, type Peer, parsePeer } from '../stores/peer.ts';
@@ -231,8 +231,8 @@ function timelineProblem({ peer: [peer], keys, value }: BenchOptions): string | 
 }
 
 function quorum(text: string): Quorum {
-  if (text === 'one' || text === 'quorum' || text === 'all') return text;
-  if (/^[1-9]\d?$/.test(text)) return Number(text);
+  const level = parseLevel(text, 1);
+  if (level !== undefined && !isByZone(level)) return level;
   throw new InvalidArgumentError('Expected a number of replicas, one, quorum or all.');
 }
 

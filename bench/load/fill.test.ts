@@ -19,7 +19,7 @@ describe('filling a store', () => {
     expect(progress.at(-1)).toBe(100);
   });
 
-  it('repeats what failed', async () => {
+  it('repeats what failed, and counts it', async () => {
     const failed = new Set<string>();
     const written = new Set<string>();
     const store = new TestStore(async ({ key }) => {
@@ -27,7 +27,7 @@ describe('filling a store', () => {
       written.add(key);
       return undefined;
     });
-    await fill({ ...setting, store });
+    expect(await fill({ ...setting, store })).toEqual({ 503: 100 });
     expect(written.size).toBe(100);
   });
 

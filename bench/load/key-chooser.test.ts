@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { latest, scrambledZipfian, uniform } from './key-chooser.ts';
+import { latest, scattered, scrambledZipfian, uniform } from './key-chooser.ts';
 import { seeded, sharesOf, sum } from './test-random.ts';
 
 const KEYS = 1000;
@@ -56,5 +56,11 @@ describe('keys drawn by latest', () => {
       if (key === count - 1) newest++;
     }
     expect(newest / DRAWS).toBeGreaterThan(0.08);
+  });
+});
+
+describe('scattered keys', () => {
+  it.each([1, 2, 100, 210, 1024])('are each of %i keys once', (length) => {
+    expect(new Set(Array.from({ length }, scattered(length)))).toEqual(new Set(Array(length).keys()));
   });
 });

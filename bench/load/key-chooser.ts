@@ -5,6 +5,19 @@ export function uniform(keys: number, random: () => number): KeyChooser {
   return () => Math.floor(random() * keys);
 }
 
+/** Draws every key once in `keys` draws, each far from the last. Sorted writes would be a store's best case. */
+export function scattered(keys: number): KeyChooser {
+  const gcd = (a: number, b: number): number => (b === 0 ? a : gcd(b, a % b));
+  // Steps of the golden ratio spread most evenly.
+  let step = Math.round((keys * (Math.sqrt(5) - 1)) / 2);
+  while (gcd(step, keys) > 1) step++;
+  let key = 0;
+  return () => {
+    key = (key + step) % keys;
+    return key;
+  };
+}
+
 /**
  * YCSB draws ranks from so many whatever the number of keys, so that the skew does not depend on it. Its zeta is a
  * constant in YCSB too.

@@ -40,7 +40,7 @@ const SETTLING_TRIALS = 250;
 export function addQuorums(bench: Command): void {
   bench
     .command('quorums')
-    .description('choose r and w: the rate, latency, stale reads and fault tolerance of each, in about a minute')
+    .description('choose r and w: the rate, latency, stale reads and fault tolerance of each, in a few minutes')
     .option(
       '--delay <ms>',
       'add this to each message between nodes, so twice to a round trip',
@@ -104,9 +104,6 @@ async function measure(runner: Runner, options: QuorumsOptions) {
   if (n === 1) throw new Error('--url: this cluster has one replica of each key, so r and w are always 1');
   const settings = settingsOf(n, members);
   const rowSeconds = options.seconds * options.repetitions;
-  const totalS = settings.length * rowSeconds;
-  runner.say('');
-  process.stdout.write(`Measuring ${settings.length} settings in turns for ${duration(totalS)}, after a warm-up.\n`);
   const connections = info.isOwn ? WARM_UP_CLIENTS : options.connections;
   const warmUp = (workload: string, trials: number) => {
     const sides = settings.map((setting) => ({ ...sideOf(cluster, setting), workload, connections }));
@@ -116,6 +113,11 @@ async function measure(runner: Runner, options: QuorumsOptions) {
   if (cluster.cluster !== undefined) await killLast(cluster.cluster, down);
   delayMs = delay;
   await warmUp('settling', SETTLING_TRIALS);
+  // The warm-up is a number of requests, so its length is known only now.
+  const leftS = settings.length * rowSeconds;
+  const time = `${duration(leftS)} more, ${duration(process.uptime() + leftS)} with the warm-up`;
+  runner.say('');
+  process.stdout.write(`Measuring ${settings.length} settings in turns: about ${time}.\n`);
   const tallies = settings.map(tallyOf);
   const sides = tallies.map(({ setting, record }) => sideOf(cluster, setting, record));
   const series = await runner.run(sides, { warmupRequests: 0 });

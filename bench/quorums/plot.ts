@@ -37,7 +37,8 @@ interface Column {
   warns?(row: Row): boolean;
 }
 
-function columnsOf({ rows, n, down }: QuorumsReport): readonly Column[] {
+function columnsOf(report: QuorumsReport): readonly Column[] {
+  const { rows, n, down } = report;
   const latencies = rows.flatMap((row) => [row.read, row.blindWrite, row.r1Write, row.contextWrite]);
   const hasSloppy = rows.some(({ sloppy }) => sloppy);
   const slowestMs = Math.max(...latencies.map(({ p50Ms }) => p50Ms));
@@ -51,7 +52,7 @@ function columnsOf({ rows, n, down }: QuorumsReport): readonly Column[] {
     { x: 714, head: ['May be down', 'read / write'], text: ({ r, w }) => `${n - r} / ${n - w}` },
     { x: 812, head: ['Survives', 'lost disks'], text: ({ w }) => `${w - 1}` },
   ];
-  const success: Column = { x: 740, head: ['Succeed', 'read / write'], text: successText };
+  const success: Column = { x: 740, head: ['Succeed', 'read / write'], text: (row) => successText(row, report) };
   return [
     { x: 14, head: ['', ''], text: (row) => `${settingText(row)}${hasSloppy && !row.sloppy ? ' strict' : ''}` },
     latency(hasSloppy ? 130 : 104, 'Read', 0, (row) => row.read),

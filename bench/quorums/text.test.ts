@@ -67,3 +67,18 @@ it("keeps a cluster's words as text", () => {
   const report = { ...aQuorumsReport(), version: '<b>', durability: '<b>' };
   expect(`${quorumsPage(report)}${quorumsSection(report, 'link')}`).not.toContain('<b>');
 });
+
+it('ends with the recommendations, each with the latencies of its own row', () => {
+  const sloppy = aQuorumsReport({ sloppy: true, read: { requests: 1, p50Ms: 9, p99Ms: 9 } });
+  const report = { ...sloppy, nodes: 5, rows: [...aQuorumsReport().rows, ...sloppy.rows] };
+  const last = formatQuorums(report).split('\n\n').at(-1);
+  expect(last).toMatch(/r=2 w=2 sloppy=false .* 2\.0 +4\.0\n/);
+  expect(last).toMatch(/r=1 w=1 .* 9\.0 +3\.0\n/);
+});
+
+it('marks the reads that succeed only because their key was written during the outage', () => {
+  const text = (sloppy: boolean) => formatQuorums({ ...aQuorumsReport({ sloppy }), nodes: 5, down: 1 });
+  expect(text(true).match(/^\d(?=.*†)/gm)).toEqual(['3', '3', '3']);
+  expect(text(true)).toContain('only for keys written during the outage');
+  expect(text(false)).not.toContain('†');
+});

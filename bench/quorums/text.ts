@@ -45,12 +45,16 @@ export function staleText(row: Row, n: number): string {
   return isAlwaysFresh(row, n) ? `never: 0 of ${reads}` : 'possible, not seen';
 }
 
+/** A fallback counts for a read only if it has a hint, as it does here: each read follows a write of its key. */
+const needsHint = ({ r, sloppy }: Setting, { n, down }: QuorumsReport): boolean => sloppy && r > n - down;
+
 /** The shares of reads and of writes. They are rounded down, so that 100 % means all. */
-export function successText({ read, blindWrite, r1Write, contextWrite, failedReads, failedWrites }: Row): string {
+export function successText(row: Row, report: QuorumsReport): string {
+  const { read, blindWrite, r1Write, contextWrite, failedReads, failedWrites } = row;
   const share = (succeeded: number, failed: number): string =>
     succeeded + failed === 0 ? NOT_MEASURED : `${Math.floor((100 * succeeded) / (succeeded + failed))} %`;
   const writes = blindWrite.requests + r1Write.requests + contextWrite.requests;
-  return `${share(read.requests, failedReads)} / ${share(writes, failedWrites)}`;
+  return `${share(read.requests, failedReads)}${needsHint(row, report) ? '†' : ''} / ${share(writes, failedWrites)}`;
 }
 
 interface Column {
@@ -79,7 +83,7 @@ function columnsOf(report: QuorumsReport): readonly Column[] {
   const succeed: Column = {
     head: ['succeed', 'read / write'],
     meaning: 'the share of reads / writes that succeeded. Rates and latencies count only those',
-    cell: successText,
+    cell: (row) => successText(row, report),
   };
   const mayBeDown: Column = {
     head: ['may be down', 'read / write'],
@@ -138,22 +142,23 @@ export function legendTable(report: QuorumsReport): Table {
   return { rows: [['column', 'meaning'], ...rows], words: 2 };
 }
 
-/** Follows from `n` and the number of nodes alone. Where two needs lead to one setting, the first is shown. */
-export function adviceTable({ n, nodes }: QuorumsReport): Table {
+/** The settings follow from `n` and the number of nodes alone. Where two needs lead to one, the first is shown. */
+export function adviceTable({ n, nodes, rows: measured }: QuorumsReport): Table {
   const majority = majorityOf(n);
   const spare = n > majority ? `, even with ${plural(n - majority, 'node')} down` : '';
-  const [strict, whose] = nodes > n ? [' sloppy=false', 'of the owners'] : ['', '(the default)'];
+  const whose = nodes > n ? 'of the owners' : '(the default)';
+  const advice = (need: string, r: number, w: number, price: string, isStrict = false): readonly string[] => {
+    const row = measured.find((one) => one.r === r && one.w === w && one.sloppy === (nodes > n && !isStrict));
+    const medians = [row?.read, row?.blindWrite].map((one) => (one?.requests ? one.p50Ms.toFixed(1) : NOT_MEASURED));
+    return [need, `r=${r} w=${w}${nodes > n && isStrict ? ' sloppy=false' : ''}`, price, ...medians];
+  };
   const rows = [
-    [
-      `fresh reads and safe writes${spare}`,
-      `r=${majority} w=${majority}${strict}`,
-      `both wait for a majority ${whose}`,
-    ],
-    ['the fastest fresh reads', `r=1 w=${n}${strict}`, 'writes fail while an owner is down'],
-    ['the fastest reads, and safe writes', `r=1 w=${majority}`, 'reads can be stale'],
-    ['the lowest latency, or service from a single node', 'r=1 w=1', 'stale reads; a lost disk can lose writes'],
+    advice(`fresh reads and safe writes${spare}`, majority, majority, `both wait for a majority ${whose}`, true),
+    advice('the fastest fresh reads', 1, n, 'writes fail while an owner is down', true),
+    advice('the fastest reads, and safe writes', 1, majority, 'reads can be stale'),
+    advice('the lowest latency, or service from a single node', 1, 1, 'stale reads; a lost disk can lose writes'),
   ].filter(([, setting], i, all) => all.findIndex((row) => row[1] === setting) === i);
-  return { rows: [['you need', 'choose', 'the price'], ...rows], words: 3 };
+  return { rows: [['you need', 'choose', 'the price', 'p50 ms: read', 'write'], ...rows], words: 3 };
 }
 
 export function usageText({ n, nodes }: QuorumsReport): string {
@@ -178,6 +183,8 @@ export function problemsOf({ rows, n, down }: QuorumsReport): readonly string[] 
 export function notesOn(report: QuorumsReport): readonly string[] {
   const { nodes, down, urls, n, delay, durability, rows, warnings } = report;
   const notes = [
+    rows.some((row) => needsHint(row, report)) &&
+      '† These reads succeed only for keys written during the outage. For other keys, they fail as strict ones do.',
     delay?.ms === 0 && 'Quorums differ more over a network: try `--delay 1` for zones, or `--delay 20` for regions.',
     urls < nodes - down &&
       `Requests went to ${plural(urls, 'URL')} of ${nodes} nodes, which can hide stale reads: repeat \`--url\`.`,
@@ -197,8 +204,8 @@ export function formatQuorums(report: QuorumsReport): string {
     lines(machineText(report.machine), setupText(report), METHOD),
     formatTable(tableOf(report, (columns) => [columns.map(({ head }) => head[0]), columns.map(({ head }) => head[1])])),
     formatTable({ ...legend, rows: legend.rows.slice(1) }),
-    formatTable(adviceTable(report)),
-    lines(usageText(report), ...notesOn(report)),
+    lines(...notesOn(report)),
+    formatTable(adviceTable(report)) + lines(usageText(report)),
   ].join('\n');
 }
 

@@ -81,8 +81,8 @@ describe('the table of long runs', () => {
     ]);
   });
 
-  it('says so if the latest run is of another release', () => {
-    expect(longRunsTable([RUN], '1.3.0')).toContain('| 1a2b3c4d, **not this release** |');
+  it('leaves out the runs of other releases', () => {
+    expect(longRunsTable([RUN], '1.3.0')).toBe('No long run of release 1.3.0 has been recorded yet.');
   });
 });
 

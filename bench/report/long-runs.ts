@@ -84,13 +84,13 @@ export function readLongRuns(file: string): readonly LongRun[] {
   });
 }
 
-/** Returns a row for the latest run of each kind, and marks those that are not of `release`. */
+/** Returns a row for the latest run of each kind that is of `release`. */
 export function longRunsTable(runs: readonly LongRun[], release: string): string {
-  if (runs.length === 0) return `No long run of release ${release} has been recorded yet.`;
-  const latest = new Map(runs.map((run) => [run.command, run]));
+  const latest = new Map(runs.filter(({ version }) => version === release).map((run) => [run.command, run]));
+  if (latest.size === 0) return `No long run of release ${release} has been recorded yet.`;
   const rows = Array.from(latest.values(), (run) => [
     `\`${run.command}\``,
-    run.version === release ? run.commit : `${run.commit}, **not this release**`,
+    run.commit,
     duration(run.seconds),
     ...[run.seeds, run.faults, run.operations, run.failures.length].map((number) =>
       number === undefined ? NOT_MEASURED : count(number),

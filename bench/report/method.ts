@@ -49,6 +49,11 @@ export function warningsOn(series: readonly Series[]): readonly string[] {
   return [...(series.some(isUnsteady) ? [unsteady] : []), ...(series.some(isGeneratorLimited) ? [limited] : [])];
 }
 
+export const memoryNote = (series: readonly Series[]): readonly string[] =>
+  series.some(({ target }) => target === 'HTTP from memory')
+    ? ['HTTP from memory is one process with the same HTTP server, and no store.']
+    : [];
+
 /** Those notes that concern what is in this report. */
 export function notesOn(report: Pick<BenchReport, 'targets' | 'series' | 'costs'>): readonly string[] {
   const { targets, series, costs } = report;
@@ -75,5 +80,9 @@ export function notesOn(report: Pick<BenchReport, 'targets' | 'series' | 'costs'
       'A start is one with a warm page cache: what the node reads from its disk is in memory.',
     ],
   ];
-  return [...warningsOn(series), ...notes.flatMap(([concerns, note]) => (concerns ? [note] : []))];
+  return [
+    ...warningsOn(series),
+    ...memoryNote(series),
+    ...notes.flatMap(([concerns, note]) => (concerns ? [note] : [])),
+  ];
 }

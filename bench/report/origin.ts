@@ -4,11 +4,14 @@ import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { productVersion } from '../../src/system/product-version.ts';
 
+/** The folder of package.json, seen from the compiled file. */
+export const PACKAGE_ROOT = fileURLToPath(new URL('../../../', import.meta.url));
+
 /** Returns the fields that all reports begin with. In a clone, the version has the commit: "0.1.0 (1a2b3c4d)". */
 export function newOrigin() {
-  // The folder of package.json, seen from the compiled file.
-  const root = fileURLToPath(new URL('../../../', import.meta.url));
-  const version = existsSync(`${root}.git`) ? `${productVersion()} (${commitOf(root)})` : productVersion();
+  const version = existsSync(`${PACKAGE_ROOT}.git`)
+    ? `${productVersion()} (${commitOf(PACKAGE_ROOT)})`
+    : productVersion();
   return { format: 1, date: new Date().toISOString(), command: commandOf(process.argv.slice(2)), version } as const;
 }
 

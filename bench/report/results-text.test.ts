@@ -40,11 +40,11 @@ describe('the headline', () => {
     aRate(reads, { target, kind: 'agreed-read' }),
   ];
 
-  it('has the quorum writes and reads of Quorate, rounded, and no ratio to a peer', () => {
+  it('has the quorum writes and reads of Quorate as in the table, and no ratio to a peer', () => {
     const targets = ['quorate', 'etcd'].map((name) => aTarget({ name, store: name }));
     const series = [...rates('etcd', 2000, 3000), ...rates('quorate', 4012, 8960)];
     expect(headline(aReport({ targets, series }))).toMatch(
-      /3 nodes that share 2 cores with their clients complete \[about 4,000 writes or 9,000 reads per second\]\S+$/,
+      /3 nodes that share 2 cores with their clients complete \[4,012 writes or 8,960 reads per second\]\S+$/,
     );
   });
 

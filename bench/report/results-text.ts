@@ -14,7 +14,7 @@ import {
   WORKLOAD,
 } from './series.ts';
 import { markdownTable, markdownText, type Table } from './table.ts';
-import { capital, plural, roughly, size } from './units.ts';
+import { capital, count, plural, size } from './units.ts';
 
 const { rate, spread, p50, p99, errors, serverCpu, clientCpu } = FIGURES;
 
@@ -64,8 +64,8 @@ export function headline(report: BenchReport): string {
   if (write === undefined || read === undefined)
     throw new Error('the report has no quorum reads and writes of Quorate');
   const cluster = `${plural(write.nodes, 'node')} that share ${plural(report.machine.cores, 'core')} with their clients`;
-  const rates = `${roughly(rateOf(write))} writes or ${roughly(rateOf(read))} reads per second`;
-  return `With values of ${size(write.valueBytes)} and default quorums, ${cluster} complete [about ${rates}](docs/inside/results.md#reads-and-writes).`;
+  const rates = `${count(rateOf(write))} writes or ${count(rateOf(read))} reads per second`;
+  return `With values of ${size(write.valueBytes)} and default quorums, ${cluster} complete [${rates}](docs/inside/results.md#reads-and-writes).`;
 }
 
 const rateOf = ({ median }: Series): number => median.operationsPerS;

@@ -13,6 +13,13 @@ describe('a report in a terminal', () => {
     expect(text).not.toMatch(/NaN|undefined|Infinity/);
   });
 
+  it('explains the rows without a store', () => {
+    for (const format of [formatReport, formatSummary, htmlReport]) {
+      expect(format(aFullReport())).toContain('HTTP from memory is');
+      expect(format(aReport())).not.toContain('HTTP from memory');
+    }
+  });
+
   it('says that it ended early, and why, as the page does', () => {
     const report = aReport({ failure: 'no space left' });
     for (const text of [formatReport(report), htmlReport(report)]) expect(text).toMatch(/ended early: no space left/i);

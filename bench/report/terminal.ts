@@ -1,5 +1,5 @@
 import { type BenchReport, SECTIONS, type Section, type Series } from './bench-report.ts';
-import { machineText, warningsOn } from './method.ts';
+import { machineText, memoryNote, warningsOn } from './method.ts';
 import {
   COSTS_TITLE,
   costTable,
@@ -51,4 +51,5 @@ export function generatorLine(series: readonly Series[]): string {
   return `Sent by autocannon, except for these rows of ${GENERATOR_TITLES.sessions}:\n${rows.join('')}`;
 }
 
-export const warningLines = (series: readonly Series[]): string => [...warningsOn(series), ''].join('\n');
+export const warningLines = (series: readonly Series[]): string =>
+  [...memoryNote(series), ...warningsOn(series), ''].join('\n');

@@ -17,9 +17,6 @@ export function digits(value: number): string {
   return trimmed(size >= 1 ? value.toFixed(2) : value.toPrecision(2));
 }
 
-/** Two digits, for a headline: 7.1, 37, 3,300. */
-export const roughly = (value: number): string => digits(Number(value.toPrecision(2)));
-
 /** 3.21 ms, 1.25 s */
 export const milliseconds = (value: number): string =>
   value >= 1000 ? `${digits(value / 1000)} s` : `${digits(value)} ms`;

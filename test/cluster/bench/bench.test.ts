@@ -50,8 +50,7 @@ async function fakeNode(statusOf: (path: string) => number) {
 }
 
 describe('the benchmark', () => {
-  // These two take longest, and no figure of theirs is judged.
-  it.concurrent('asks a local cluster of all that can be compared, and shows it on a page', async () => {
+  it('asks a local cluster of all that can be compared, and shows it on a page', async () => {
     const found = await report('shared', '--part', 'main', '--part', 'open-loop', '--part', 'matrix', '--part', 'ycsb');
     expect(found.targets.map(({ store, nodes, durability }) => [store, nodes, durability])).toEqual([
       ['quorate', 3, 'flush'],
@@ -80,7 +79,7 @@ describe('the benchmark', () => {
     expect(page).not.toMatch(/(?:src|href)="http/);
   });
 
-  it.concurrent('kills a node and starts it again while it asks', async () => {
+  it('kills a node and starts it again while it asks', async () => {
     const { series } = await report('outage', '--part', 'outage');
     const story = series.find(({ events }) => events.length > 0);
     expect(story?.events.map(({ text }) => text)).toEqual(['n3 is killed', 'n3 is started', 'n3 serves']);

@@ -1,0 +1,120 @@
+/** One node with more data than the machine has memory. */
+import { statfsSync, writeFileSync } from 'node:fs';
+import { tmpdir, totalmem } from 'node:os';
+import { join } from 'node:path';
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import { parseBytes } from '../../src/config/units.ts';
+import { Workspace } from '../../src/testing/workspace.ts';
+import { addLoadOptions } from '../command/options.ts';
+import { jsonOption } from '../command/scenario.ts';
+import { checkMachine } from '../report/machine.ts';
+import { machineText } from '../report/method.ts';
+import { newOrigin, PACKAGE_ROOT } from '../report/origin.ts';
+import { expectWritable, jsonReport } from '../report/report-file.ts';
+import { liveLine } from '../report/table.ts';
+import { count, decimalBytes, times } from '../report/units.ts';
+import { evict } from './page-cache.ts';
+import { kvrocks, type Program, quorateIn, withServer } from './server.ts';
+import { type Loaded, measureLoad, measureRestarted, type Plan, type Restarted } from './stages.ts';
+import { loadedText, restartedText } from './text.ts';
+
+interface LargeOptions extends Omit<Plan, 'keys'> {
+  readonly size?: number;
+  readonly data?: string;
+  readonly upgradeFrom?: string;
+  readonly kvrocks?: string;
+  readonly json?: string;
+}
+
+const TIMES_MEMORY = 1.3;
+const KEYS_MIN = 100;
+/** Pages may be half empty. The reserve is for logs, and for the space that a node keeps free. */
+const DISK = { factor: 2, bytesPerKey: 100, reserveBytes: 1e9 };
+
+export function addLarge(bench: Command): void {
+  const command = bench
+    .command('large')
+    .description('load one node with more data than memory, kill it, and measure its start, reads and writes')
+    .option(
+      '--size <bytes>',
+      `of all values, such as 500MiB or 40GiB (default: ${TIMES_MEMORY} times the memory)`,
+      size,
+    )
+    .option('--data <folder>', 'where the node keeps its data (default: a temporary folder)')
+    .option('--upgrade-from <folder>', 'measure the Quorate in this folder, then upgrade its node to this one')
+    .addOption(new Option('--kvrocks <program>', 'measure Kvrocks instead').conflicts('upgradeFrom'))
+    .addOption(jsonOption())
+    .action(large);
+  addLoadOptions(command, { value: 16_000, connections: 64, seconds: 30 });
+}
+
+async function large(options: LargeOptions): Promise<void> {
+  const { data = tmpdir(), json } = options;
+  const plan = planOf(options, data);
+  await expectWritable(json);
+  const machine = await checkMachine(data);
+  if (machine.isDiskInMemory) throw new Error(`${data} is in memory: give --data a folder on a disk`);
+  const share = times((plan.keys * plan.value) / totalmem());
+  const setup = `1 node, ${count(plan.keys)} keys of ${count(plan.value)} bytes (${share} the memory), durability flush`;
+  const [origin, workspace] = [newOrigin(), new Workspace(data)];
+  const stages: ((Loaded | Restarted) & { readonly title: string })[] = [];
+  // A run takes long, so each stage is reported even if a later one fails.
+  const report = (title: string, found: Loaded | Restarted): void => {
+    stages.push({ title, ...found });
+    liveLine('');
+    process.stdout.write(`\n${title}\n${'loadS' in found ? loadedText(found) : restartedText(found)}`);
+    if (json !== undefined) writeFileSync(json, jsonReport({ ...origin, machine, ...plan, stages }));
+  };
+  try {
+    const programs = await programsOf(options, workspace.folder);
+    const [first] = programs;
+    await expectEviction(workspace.folder);
+    process.stdout.write(`${machineText(machine)}\n${setup}\n`);
+    report(first.name, await withServer(first, workspace, 'SIGKILL', (server) => measureLoad(server, plan)));
+    for (const program of programs) {
+      liveLine(`starting ${program.name} with a cold cache`);
+      await evict(workspace.folder);
+      const found = await withServer(program, workspace, 'SIGTERM', (server) => measureRestarted(server, plan));
+      report(`${program.name}, after ${program === first ? 'kill -9' : 'the upgrade'}`, found);
+    }
+  } finally {
+    await workspace.remove();
+  }
+  const samples = stages.flatMap(({ rows }) => rows.flatMap(({ uniform, hot }) => [uniform, hot]));
+  if (samples.some(({ errors }) => Object.keys(errors).length > 0)) throw new Error('some requests have failed');
+}
+
+/** Throws if this machine cannot run the plan. */
+function planOf({ size = TIMES_MEMORY * totalmem(), value, connections, seconds }: LargeOptions, data: string): Plan {
+  if (process.platform !== 'linux') throw new Error('large runs only on Linux');
+  if (value === 0) throw new Error('--value must be at least 1');
+  const keys = Math.ceil(size / value);
+  if (keys < KEYS_MIN) throw new Error(`--size must hold at least ${KEYS_MIN} values of ${count(value)} bytes`);
+  const { bavail, bsize } = statfsSync(data);
+  const [free, needed] = [bavail * bsize, DISK.factor * keys * (value + DISK.bytesPerKey) + DISK.reserveBytes];
+  if (free >= needed) return { keys, value, connections, seconds };
+  const problem = `${decimalBytes(size)} of values need ${decimalBytes(needed)} of disk space`;
+  throw new Error(`${problem}, but ${data} has ${decimalBytes(free)} free: lower --size, or give another --data`);
+}
+
+/** Returns the programs that use the folder, in their order. */
+async function programsOf(options: LargeOptions, folder: string): Promise<readonly [Program, ...Program[]]> {
+  if (options.kvrocks !== undefined) return [await kvrocks(options.kvrocks)];
+  const programIn = await quorateIn(folder);
+  const own = programIn(PACKAGE_ROOT);
+  return options.upgradeFrom === undefined ? [own] : [programIn(options.upgradeFrom), own];
+}
+
+/** Fails before the load, rather than after it. */
+async function expectEviction(folder: string): Promise<void> {
+  writeFileSync(join(folder, 'probe'), 'probe');
+  await evict(folder).catch((cause) => {
+    throw new Error('cannot drop files from the page cache: large needs the dd of GNU coreutils', { cause });
+  });
+}
+
+function size(text: string): number {
+  const bytes = parseBytes(text);
+  if (bytes === undefined) throw new InvalidArgumentError('Expected a whole number of bytes, KiB, MiB or GiB.');
+  return bytes;
+}
