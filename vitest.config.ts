@@ -14,13 +14,15 @@ const SLOW = ['{bench,test/integration}/**/*.test.ts', '{src,test}/**/*.slow.tes
 const LONG = '**/*.long.test.ts';
 
 /**
- * Starts with the simulations at the top of `test/`, and then with real clusters. A long file that began last would
- * leave the other cores without work, and a clean machine has no record of times.
+ * Starts with the simulations, then real clusters, then the other long files at the top of `test/`. A long file that began
+ * last would leave the other cores without work, and a clean machine has no record of times.
  */
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const place = ({ moduleId }: TestSpecification): number =>
-      [/\/test\/[^/]+$/, /\/test\/cluster\//, /./].findIndex((pattern) => pattern.test(moduleId));
+      [/\/test\/simulation\./, /\/test\/cluster\//, /\/test\/[^/]+$/, /./].findIndex((pattern) =>
+        pattern.test(moduleId),
+      );
     return (await super.sort(files)).sort((a, b) => place(a) - place(b));
   }
 }

@@ -64,21 +64,36 @@ it('docs/reference/commands.md has every command with its options', async () => 
   ]);
 });
 
-it('docs/reference/client.md has every type that programs get', async () => {
+it('docs/reference/client.md and operators.md have every type that programs get', async () => {
   const exports = projectFile('dist/src/quorate.d.ts').text.matchAll(
     /export (?:type )?\{([^}]*)\} from '\.\/(.+)\.ts';/g,
   );
-  const found = new Map<string, string>();
-  for (const [, names = '', file] of exports)
-    for (const [name] of names.replace(/\btype /g, '').matchAll(/\w+/g)) declare(name, `dist/src/${file}.d.ts`, found);
+  const exported = [...exports].flatMap(([, names = '', file]) =>
+    Array.from(names.replace(/\btype /g, '').matchAll(/\w+/g), ([name]) => ({ name, file: `dist/src/${file}.d.ts` })),
+  );
+  // The placeholder keeps the client's base class, and the types that only it mentions, for the second page.
+  const found = new Map([['ClusterAdmin', '']]);
+  const client = 'dist/src/client/quorate-client.d.ts';
+  for (const name of ['ReadOptions', 'ReadResult', 'PutOptions', 'QuorateClient']) declare(name, client, found);
+  for (const { name, file } of exported) if (!file.includes('admin')) declare(name, file, found);
+  found.delete('ClusterAdmin');
+  const { QuorateClient = '', ...others } = Object.fromEntries(found);
+  const ofClient = [QuorateClient, ...Object.values(others)];
+  declare('ClusterAdmin', client, found);
+  for (const { name, file } of exported) declare(name, file, found);
   // No method of the client returns these: `quorate api` prints them.
   declare('HintsView', 'dist/src/admin/api.d.ts', found);
   declare('SyncView', 'dist/src/admin/sync-view.d.ts', found);
-  const { QuorateClient, ...others } = Object.fromEntries(found);
+  const block = (declarations: readonly string[]): string => `\`\`\`ts\n${declarations.join('\n\n')}\n\`\`\``;
   await isPage('client', [
     '# The client for Node',
-    'The exports of the package `quorate`: methods, options and results, as TypeScript declares them. The [HTTP interface](../http.md#for-operators) returns the views of cluster and nodes as JSON. [Clients](../clients.md#node) has examples.',
-    `\`\`\`ts\n${[QuorateClient, ...Object.values(others)].join('\n\n')}\n\`\`\``,
+    'The exports of the package `quorate`: methods, options and results, as TypeScript declares them. [Clients](../clients.md#node) has examples. `ClusterAdmin` is in the [reference for operators](operators.md).',
+    block(ofClient),
+  ]);
+  await isPage('operators', [
+    '# The client for operators',
+    "The [client](client.md)'s methods that manage a cluster. The [HTTP interface](../http.md#for-operators) returns the same views as JSON.",
+    block([...found.values()].slice(ofClient.length)),
   ]);
 });
 

@@ -1,6 +1,7 @@
 /**
  * Every reason for which a checker may let a deviation pass, with the words that allow it in docs/guarantees.md, or in
- * a page to which it links. An excuse covers one request or one key, never a whole run.
+ * a page to which it links. An excuse covers one request or one key, never a whole run, and the report counts it.
+ * What a promise itself implies needs no excuse: the checker's comment names that promise.
  */
 export const EXCUSES = {
   'all owners with the write lost their folders': "the loss of any `w - 1` nodes' data folders",
@@ -15,15 +16,20 @@ export const EXCUSES = {
   'eight later puts were forwarded': 'if a forwarded put reaches a slow owner after eight later ones',
   'the write was not acknowledged': 'A write that timed out may still have been applied',
   'a disk lost data silently': 'Disks must keep what they have flushed, or report an error',
+  'a damaged record hid its expiry': 'and damaged values with an expiry free some space late',
   'the restore warned of deleted buckets': 'The command or the restored node warns of such a backup',
   'clocks differed': 'Expiry and `lww` are only as exact as the clocks',
   'the time was set back': 'requests for linearizable keys can fail until the time has caught up',
+  'an owner was late to vote': 'need a restored or emptied node can fail up to 40 s longer',
   'wrong clocks hid the age of a retry': 'if the clocks have jumped since its first attempt',
   'the metadata group was recovered': 'loses the changes of settings that the surviving folder lacks',
   'the node reached no peer with later properties': 'applies the bucket properties that it last knew',
   'losers may have filled the key': 'a context from it can replace siblings in a bucket that has left `lww`',
+  'the winner was overwritten while its bucket left lww': 'A value that lost [just before the change]',
   'members changed during an upgrade': 'a change of members can put two owners on one machine',
-  'the request cannot be hedged': 'still wait for a slow node',
+  'a forwarded increment is hedged late': 'waits until the owner has been slow for a quarter of a second',
+  'only the bad node had the reply': 'only that node has the reply',
+  'the reply was lost with the bad node': 'The client may get an error, although the command was applied',
 } as const;
 
 export type Excuse = keyof typeof EXCUSES;

@@ -12,7 +12,7 @@ import type { Plan } from './planning/plan.ts';
 import { readPlan } from './planning/plan-file.ts';
 import { planOf } from './planning/plan-kinds.ts';
 import { Pool } from './pool.ts';
-import { commandOf, failureText, missing, Progress, progressText, summary } from './report.ts';
+import { commandOf, failuresOfTotals, failureText, Progress, progressText, summary } from './report.ts';
 import { runPlan } from './run-seed.ts';
 import { Totals } from './totals.ts';
 import { Trace } from './trace.ts';
@@ -79,7 +79,7 @@ async function runMany(first: number, options: SimulateOptions): Promise<Outcome
   say(summary(totals, tookMs, pool.size));
   return {
     ...{ seeds: totals.runs, operations: totals.allOperations, faults: totals.allFaults },
-    failures: [...totals.failed.map(failureText), ...missing(totals)],
+    failures: [...totals.failed.map(failureText), ...failuresOfTotals(totals)],
   };
 }
 

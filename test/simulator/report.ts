@@ -1,3 +1,4 @@
+import { latencyOverAllSeeds } from './checkers/latency.ts';
 import type { Draw } from './planning/plan-kinds.ts';
 import type { Report } from './run-seed.ts';
 import { isJudgement, missingStates, type Totals } from './totals.ts';
@@ -28,15 +29,16 @@ export function summary(totals: Totals, elapsedMs: number, jobs: number): string
     ...(totals.runs > 1 ? [...sometimes(totals), ...judgements(totals)] : []),
     '',
     ...throughput(totals, elapsedMs, jobs),
-    ...missing(totals),
+    ...failuresOfTotals(totals),
     ...failures(totals),
     verdict(totals),
   ].join('\n');
 }
 
-export function verdict({ runs, failed, repeated }: Totals): string {
-  const twice = `${repeated} run twice`;
-  return `${runs} seeds, ${twice}: ${failed.length === 0 ? 'no violation' : `${failed.length} failed`}`;
+export function verdict(totals: Totals): string {
+  const { runs, failed, repeated } = totals;
+  const ofTotals = failuresOfTotals(totals).length === 0 ? 'no violation' : 'their totals failed';
+  return `${runs} seeds, ${repeated} run twice: ${failed.length === 0 ? ofTotals : `${failed.length} failed`}`;
 }
 
 function sometimes({ tally, runs }: Totals): readonly string[] {
@@ -66,9 +68,12 @@ function throughput(totals: Totals, elapsedMs: number, jobs: number): readonly s
   ];
 }
 
-/** What a long run has to reach. */
-export function missing(totals: Totals): readonly string[] {
-  return missingStates(totals).map((what) => `never reached in ${totals.runs} runs, but should have been: ${what}`);
+/** The failures that no single seed shows. */
+export function failuresOfTotals(totals: Totals): readonly string[] {
+  return [
+    ...missingStates(totals).map((what) => `never reached in ${totals.runs} runs, but should have been: ${what}`),
+    ...latencyOverAllSeeds(totals.tally),
+  ];
 }
 
 function failures(totals: Totals): readonly string[] {

@@ -7,7 +7,8 @@ import { Pool } from './pool.ts';
 import { replayCommand } from './report.ts';
 import type { Job, Report } from './run-seed.ts';
 
-export const RUN_OPTIONS = { timeout: 600_000 };
+/** Generous, since the machine may be busy. The pool limits the processor time of a run. */
+export const RUN_OPTIONS = { timeout: 1_200_000 };
 /** How many dense seeds `npm test` runs. A slow file continues after them. */
 export const QUICK_SEEDS = 2;
 

@@ -18,6 +18,7 @@ import {
   isStateEverywhere,
   REST_MS,
   RepairsAtRest,
+  reportedDifference,
   undelivered,
   watchLostFolders,
 } from './checkers/at-rest.ts';
@@ -161,6 +162,7 @@ export class Simulation {
           metadataLog: plan.shape.metadataLog,
           exchange: plan.shape.exchange,
           fullReplyBytes: plan.shape.fullReplyBytes,
+          isCold: plan.shape.isCold,
           dotLogMax: plan.shape.dotLogMax,
           startsAsPrevious: index < (plan.shape.upgraded ?? 0),
           remembersWrites: plan.shape.remembersWrites,
@@ -508,6 +510,9 @@ export class Simulation {
     await this.until(REST_MS, () => false);
     await this.until(REQUEST_MS_MAX, () => this.isQuiet());
     if (this.violations.length === 0) for (const one of atRest) one.check();
+    if (this.plan.shape.antiEntropy === false) return;
+    if (!(await this.until(CONVERGENCE_MS, () => this.isQuiet() && reportedDifference(this) === undefined)))
+      this.violated('convergence', `at rest: ${reportedDifference(this) ?? 'calls are pending'}`);
   }
 
   /** Owners drop removals and receipts one after the other, and a read between them repairs something. */

@@ -14,6 +14,8 @@ export interface TimedRequest extends Ending {
   readonly atMs: number;
   /** Infinite while it is in flight. */
   readonly tookMs: number;
+  /** It writes a key that its node does not own. */
+  readonly isForwarded?: boolean;
 }
 
 interface Ending {
@@ -34,6 +36,8 @@ export class Stopwatch {
   around(node: NodeId, keys: KeyApi): KeyApi {
     if (this.simulation.plan.spells === undefined) return keys;
     const nameOf = ({ bucket, key }: GetRequest): string => `${bucket}/${key} at ${node}`;
+    const isForwarded = ({ bucket, key }: WriteRequest): boolean =>
+      !this.simulation.owns(node, this.simulation.partitionOf(objectKey(bucket, key)));
     return {
       get: (request) => {
         const result = keys.get(explaining(request));
@@ -42,14 +46,19 @@ export class Stopwatch {
       },
       write: (request) => {
         const result = keys.write(explaining(request));
-        this.time(prefixOf(request) + kindOf(request), nameOf(request), result.then(endingOf));
+        this.time(prefixOf(request) + kindOf(request), nameOf(request), result.then(endingOf), isForwarded(request));
         return result;
       },
       writeAll: (requests) => {
         const results = keys.writeAll(requests);
         const [first] = requests;
         if (first !== undefined)
-          this.time(prefixOf(first) + kindOfBatch(requests), nameOf(first), endingOfBatch(results));
+          this.time(
+            prefixOf(first) + kindOfBatch(requests),
+            nameOf(first),
+            endingOfBatch(results),
+            requests.some(isForwarded),
+          );
         return results;
       },
       list: (request) => {
@@ -64,11 +73,16 @@ export class Stopwatch {
     };
   }
 
-  private time(kind: string, name: string, ending: Promise<Ending>): void {
+  private time(kind: string, name: string, ending: Promise<Ending>, isForwarded = false): void {
     const { simulation, requests } = this;
     if (simulation.healed) return;
     const number = requests.length;
-    const request = { kind, name: `request ${number} (${kind} of ${name})`, atMs: simulation.sinceReadyMs };
+    const request = {
+      kind,
+      name: `request ${number} (${kind} of ${name})`,
+      atMs: simulation.sinceReadyMs,
+      isForwarded,
+    };
     requests.push({ ...request, tookMs: Number.POSITIVE_INFINITY });
     simulation.say('stopwatch', () => `${request.name} begins`);
     void ending.catch(endingOfError).then((ended) => {

@@ -92,6 +92,10 @@ export class Tally {
     return this.counts.get(what) ?? 0;
   }
 
+  countJudged(checker: string): number {
+    return this.count(judgedBy(checker));
+  }
+
   entries(): readonly (readonly [string, number])[] {
     return [...this.counts].sort(([a], [b]) => (a < b ? -1 : 1));
   }
@@ -225,6 +229,9 @@ export const REQUIRED_STATES: readonly string[] = [
   'a hint was extended by a delta',
   'a delta was passed on',
   'dots were deferred',
+  'a key was prefetched',
+  'an increment was agreed on',
+  'an agreed increment ended with precondition-failed',
   'a hint was pruned',
   'a fallback changed a data type',
   'a removal waited for what it removes',
@@ -243,6 +250,7 @@ export const REQUIRED_STATES: readonly string[] = [
   'a bit flipped in a stored key',
   'a running node lost an object',
   'log: a damaged record was restored from the other owners',
+  'stored fingerprints were damaged',
   'an object vanished from a disk',
   `log: ${OBJECTS_VANISHED}`,
   'a folder was emptied',

@@ -24,3 +24,8 @@ export function runs(long: number): number {
 export function times(counts: Readonly<Record<Run, number>>): number {
   return counts[inject('run')];
 }
+
+/** Cases that take too long to run after every change. */
+export function onlyInLongRun<Case>(cases: readonly Case[]): readonly Case[] {
+  return inject('run') === 'long' ? cases : [];
+}

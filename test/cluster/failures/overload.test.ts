@@ -1,9 +1,8 @@
 /** More requests than a real node can serve. */
 import { Agent } from 'node:http';
-import { beforeAll, expect, it } from 'vitest';
-import type { LocalCluster } from '../../../src/testing/local-cluster.ts';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { LocalCluster } from '../../../src/testing/local-cluster.ts';
 import { type Answer, headerOf, jsonOf, send } from '../support/http-request.ts';
-import { sharedCluster } from '../support/shared-cluster.ts';
 
 const KEYS = 400;
 /**
@@ -15,8 +14,10 @@ const MEMORY_MAX = 600e6;
 
 let cluster: LocalCluster;
 beforeAll(async () => {
-  cluster = await sharedCluster();
+  // Not the shared cluster, whose memory depends on what other tests have stored in it.
+  cluster = await LocalCluster.start({ settings: { timeouts: { request: '30s' } } });
 });
+afterAll(() => cluster.remove());
 
 it('is refused in part with 429, costs no memory, and leaves nothing behind', async () => {
   const ports = cluster.ids.map((id) => cluster.httpPort(id));
@@ -25,7 +26,9 @@ it('is refused in part with 429, costs no memory, and leaves nothing behind', as
   const headers = { 'Content-Type': 'application/json' };
   await send(port, '/v1/batch/overload', { method: 'POST', headers, body: JSON.stringify({ items }) });
 
-  const agent = new Agent({ keepAlive: true });
+  const agent = new Agent({ keepAlive: true, maxFreeSockets: CLIENTS });
+  // All connect first. A busy node accepts connections slowly, so the load would otherwise take minutes to build up.
+  await Promise.all(Array.from({ length: CLIENTS }, () => send(port, '/healthz', { agent })));
   const answers = new Map<number, Answer>();
   const isEnough = (): boolean => answers.has(200) && answers.has(429);
   const client = async (): Promise<void> => {

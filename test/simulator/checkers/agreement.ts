@@ -3,6 +3,7 @@ import type { EntryId } from '../../../src/core/raft/types.ts';
 import type { MetadataGroup } from '../../../src/membership/raft-group/metadata-group.ts';
 import { commandIn } from '../../../src/membership/raft-group/raft-storage.ts';
 import { RaftSafety } from '../../raft/raft-safety.ts';
+import { boundedCounter } from '../linearizability/bounded-counter.ts';
 import { checkLinearizable, describeViolation } from '../linearizability/check-linearizable.ts';
 import {
   type Held,
@@ -14,6 +15,7 @@ import {
   type Defined,
   type Model,
   type Operation,
+  partitionBy,
   type SettingsInput,
   type SettingsOutput,
   settingsRegister,
@@ -80,6 +82,11 @@ type Asked = Operation<RegisterInput, RegisterOutput>;
 /** Reads and writes of each key in a bucket that refuses conflicts are linearizable. */
 export function checkLinearizableKeys(simulation: Simulation): void {
   const { linearizable, tally } = simulation;
+  for (const history of partitionBy(linearizable.counters.history, ({ key }) => key)) {
+    tally.judged('agreement', history.length);
+    const problem = problemOf(boundedCounter, history);
+    if (problem !== undefined) simulation.violated('agreement', `${history[0]?.key}: ${problem}`);
+  }
   for (const history of linearizable.histories) {
     tally.judged('agreement', history.length);
     const problem = problemOfKey(history);

@@ -9,6 +9,7 @@ import { shownBy } from '../history.ts';
 import type { Plan } from '../planning/plan.ts';
 import type { Simulation } from '../simulation.ts';
 import type { Machine } from '../world/machine.ts';
+import { partitionsOf } from './remains.ts';
 import { ownedContainers, storedTombstones } from './stored-data.ts';
 
 /** A node's clock may be slow, and a time-out may be noticed a moment late. */
@@ -104,6 +105,16 @@ function checkPromises(simulation: Simulation): void {
       );
     }
   }
+}
+
+/** A difference that a node shows its operator. None may remain once all owners are equal. */
+export function reportedDifference({ machines }: Simulation): string | undefined {
+  for (const { id, node, isLost } of machines) {
+    if (node === undefined || isLost) continue;
+    const { partitions, unheard } = node.api.sync();
+    if (partitions.length > 0 || unheard > 0) return `${id} reports ${JSON.stringify({ partitions, unheard })}`;
+  }
+  return undefined;
 }
 
 /** So many exchanges with each peer as make sure that one of them would find what differs. */
@@ -279,8 +290,8 @@ export function checkLostFolders(simulation: Simulation): void {
 export function watchLostFolders(simulation: Simulation): void {
   for (const machine of simulation.machines) {
     const { id, node, forsworn, losses } = machine;
-    if (losses === 0 && node?.membership.catchUp.isDone === false && !simulation.faults.rotting.mayResync(machine))
-      simulation.violated('lost folders', `${id} has given up its data folder, which is the latest`);
+    if (losses === 0 && resyncsIntactData(simulation, machine))
+      simulation.violated('lost folders', `${id} has given up intact data of its folder, which is the latest`);
     if (forsworn.size === 0) continue;
     const voice = node?.membership.metadata?.id;
     if (voice !== undefined && forsworn.has(voice))
@@ -289,6 +300,15 @@ export function watchLostFolders(simulation: Simulation): void {
         `${id} takes part in the metadata group again, under an id whose promises it has forgotten`,
       );
   }
+}
+
+/** "A lost record is repaired" (docs/guarantees.md), if need be by a resync of its partition, but of no other. */
+function resyncsIntactData(simulation: Simulation, machine: Machine): boolean {
+  const catchUp = machine.node?.membership.catchUp;
+  if (catchUp === undefined || catchUp.isDone) return false;
+  const partitions = partitionsOf(simulation);
+  const intact = partitions.filter((partition) => !simulation.faults.rotting.mayResync(machine, partition));
+  return intact.length === partitions.length || intact.some((partition) => catchUp.isPending(partition));
 }
 
 /**

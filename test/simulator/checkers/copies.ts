@@ -4,12 +4,13 @@ import { type Container, decodeContainer, EMPTY_CONTAINER } from '../../../src/c
 import { hasDot } from '../../../src/core/causality/dot-set.ts';
 import type { ClusterState } from '../../../src/core/cluster/cluster-state.ts';
 import type { Partition } from '../../../src/core/ids.ts';
+import { memoized } from '../../../src/core/memoized.ts';
 import { isLinearizable } from '../../../src/core/versions/encoded-version.ts';
 import { ballotOf, compareBallots } from '../../../src/features/linearizable/paxos/ballot.ts';
 import type { WriteEvent } from '../history.ts';
 import type { Simulation } from '../simulation.ts';
 import type { Machine } from '../world/machine.ts';
-import { storedHints } from '../world/stored-hints.ts';
+import { snapshotOfHints } from '../world/stored-hints.ts';
 
 const CHECK_INTERVAL_MS = 200;
 
@@ -18,6 +19,8 @@ interface Watched {
   readonly required: number;
   /** On how many hosts the write must be. Only a change of owners lowers that. */
   hosts: number;
+  /** The latest state that `hosts` takes into account. */
+  state: ClusterState;
 }
 
 /**
@@ -28,6 +31,8 @@ interface Watched {
 export class CopyWatch {
   private watched: Watched[] = [];
   private nextCheckMs = 0;
+  /** Valid within one call of a public method. */
+  private readonly hints = new Map<Store, ReturnType<typeof snapshotOfHints>>();
 
   constructor(private readonly simulation: Simulation) {}
 
@@ -38,7 +43,8 @@ export class CopyWatch {
     if (event === undefined || events.length > 1 || state === undefined) return;
     this.simulation.tally.judged('copies');
     this.noteHints();
-    const write = { event, required, hosts: this.fewestHosts(state, event.partition, required) };
+    this.hints.clear();
+    const write = { event, required, state, hosts: this.fewestHosts(state, event.partition, required) };
     // Other nodes may have the write by now, but not yet on disk.
     const by = this.simulation.machines.filter(({ id }) => timings.some(({ node }) => node === id));
     if (new Set(by.map((machine) => this.hostOf(machine))).size < write.hosts) this.report(write, 'was flushed by', by);
@@ -50,14 +56,17 @@ export class CopyWatch {
     const { world, healed } = this.simulation;
     if (world.nowMs < this.nextCheckMs) return;
     this.nextCheckMs = world.nowMs + CHECK_INTERVAL_MS;
+    this.hints.clear();
     this.watched = this.watched.filter((write) => this.check(write) && !(healed && this.isOnAllOwners(write)));
   }
 
   private check(write: Watched): boolean {
     const { machines, clusterState } = this.simulation;
     const { event, required } = write;
-    if (clusterState !== undefined)
+    if (clusterState !== undefined && clusterState !== write.state) {
       write.hosts = Math.min(write.hosts, this.fewestHosts(clusterState, event.partition, required));
+      write.state = clusterState;
+    }
     const hosts = new Set<number>();
     for (const machine of machines) {
       if (this.mayHold(machine, event)) hosts.add(this.hostOf(machine));
@@ -100,9 +109,10 @@ export class CopyWatch {
     return hasLaterBallot(stored, event) || this.hasHint(store, event);
   }
 
-  /** The context has the write's effect even if its dot was pruned. */
+  /** A write must survive only until it is replaced. The context has its effect even if its dot was pruned then. */
   private hasHint(store: Store, { key, dot }: WriteEvent): boolean {
-    return hasDot(storedHints(store, key).container.context, dot);
+    const hintsOf = memoized(this.hints, store, () => snapshotOfHints(store));
+    return hasDot(hintsOf(key).container.context, dot);
   }
 
   private isOnAllOwners({ event: { partition, dot } }: Watched): boolean {

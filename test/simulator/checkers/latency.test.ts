@@ -3,7 +3,8 @@ import type { BadSpell } from '../planning/bad-node-plan.ts';
 import { idOf } from '../planning/cluster-shape.ts';
 import type { Fault } from '../planning/plan.ts';
 import type { TimedRequest } from '../stopwatch.ts';
-import { holdsBackReply, lateMax, losesReply } from './latency.ts';
+import { Tally } from '../totals.ts';
+import { holdsBackReply, LATE_OR_FAILED, lateMax, latencyOverAllSeeds, losesReply } from './latency.ts';
 
 const stutter: Fault = { kind: 'stutter', node: 4, atMs: 1000, stoppedMs: 200, runningMs: 200, forMs: 700 };
 const voters = [idOf(0), idOf(4)];
@@ -36,4 +37,16 @@ it('excuses a lost reply only around the start of a fault that silences its prop
 
 it('allows a share of late requests that nears 1 % as the sample grows', () => {
   expect([0, 10, 100, 1000, 10_000].map(lateMax)).toEqual([0, 3, 6, 24, 139]);
+});
+
+it.each([
+  [1000, 20],
+  [200_000, 200],
+])('lets all seeds together, with %d requests, have %d that are late or fail', (judged, allowed) => {
+  const tally = new Tally();
+  tally.judged('latency', judged);
+  tally.note(LATE_OR_FAILED, allowed);
+  expect(latencyOverAllSeeds(tally)).toEqual([]);
+  tally.note(LATE_OR_FAILED);
+  expect(latencyOverAllSeeds(tally)).toHaveLength(1);
 });

@@ -1,9 +1,11 @@
 import { SUSPECT_AFTER_MS } from '../../../src/membership/failure-detection/failure-detector.ts';
+import type { Excuse } from '../excuses.ts';
 import type { BadSpell } from '../planning/bad-node-plan.ts';
 import { idOf } from '../planning/cluster-shape.ts';
-import type { Fault } from '../planning/plan.ts';
+import type { Fault, Plan } from '../planning/plan.ts';
 import type { Simulation } from '../simulation.ts';
 import type { TimedRequest } from '../stopwatch.ts';
+import type { Tally } from '../totals.ts';
 
 /** By how much a bad node may raise the 99th percentile of a kind of request. */
 export const P99_MARGIN_MS = 25;
@@ -16,57 +18,83 @@ export const MAX_MARGIN_MS = 75;
  * 1. No request fails.
  * 2. No request takes {@link MAX_MARGIN_MS} longer than the slowest of its kind before the first fault.
  * 3. At most 1 % of the requests of a kind take {@link P99_MARGIN_MS} longer than its calm p99. A run is only a sample:
- *    see {@link lateMax}.
+ *    see {@link lateMax}, and {@link latencyOverAllSeeds} for the stricter limit on many runs.
+ *
+ * {@link excuseOf} has the exceptions.
  */
 export function checkLatency(simulation: Simulation): void {
   const { plan, stopwatch, tally } = simulation;
-  if (plan.spells === undefined) return;
-  for (const { ailment } of plan.spells) tally.note(`a bad node: ${ailment}`);
-  for (const kind of new Set(stopwatch.requests.map((request) => request.kind))) tally.note(`timed: ${kind}`);
-  // A forwarded increment is hedged only once its owner is clearly slow. It must not fail, though.
-  const mayBeLate = ({ kind, failure }: TimedRequest): boolean =>
-    kind.startsWith('CRDT ') && failure === undefined && plan.shape.nodes > plan.shape.n;
-  const requests = stopwatch.requests.filter(
-    (request) =>
-      !mayBeLate(request) &&
-      !plan.faults.some((fault) => holdsBackReply(fault, request)) &&
-      !plan.spells?.some((spell) => losesReply(spell, request)),
-  );
-  const waiting = requests.filter(({ kind, atMs }) =>
-    mayWait(
-      kind,
-      plan.spells?.findLast((one) => one.atMs <= atMs),
-    ),
-  );
-  const judged = requests.length - waiting.length;
-  tally.judged('latency', judged);
-  tally.excused('latency', 'the request cannot be hedged', stopwatch.requests.length - judged);
-  for (const what of latencyViolations(requests, plan.spells)) simulation.violated('latency', what);
-}
-
-/** At most one for each kind of request and each spell. */
-export function latencyViolations(requests: readonly TimedRequest[], spells: readonly BadSpell[]): readonly string[] {
+  const { spells } = plan;
+  if (spells === undefined) return;
+  for (const { ailment } of spells) tally.note(`a bad node: ${ailment}`);
   const spellOf = ({ atMs, tookMs }: TimedRequest): BadSpell | undefined =>
     spells.findLast((spell) => spell.atMs <= atMs) ?? spells.find((spell) => spell.atMs <= atMs + tookMs);
-  return [...new Set(requests.map(({ kind }) => kind))].flatMap((kind) => {
-    const ofKind = requests.filter((request) => request.kind === kind).sort((a, b) => a.tookMs - b.tookMs);
+  for (const kind of new Set(stopwatch.requests.map((request) => request.kind))) {
+    tally.note(`timed: ${kind}`);
+    const ofKind = stopwatch.requests.filter((request) => request.kind === kind).sort((a, b) => a.tookMs - b.tookMs);
     const calm = ofKind.filter((request) => spellOf(request) === undefined);
     const failed = calm.find(({ failure }) => failure !== undefined);
-    if (failed !== undefined) return `in the warm-up, ${failed.name} failed: ${failed.failure}`;
-    return spells.flatMap((spell) => {
+    if (failed !== undefined)
+      simulation.violated('latency', `in the warm-up, ${failed.name} failed: ${failed.failure}`);
+    for (const spell of spells) {
       const troubled = ofKind.filter((request) => spellOf(request) === spell);
-      const found = failureIn(troubled) ?? (mayWait(kind, spell) ? undefined : slowestOf(troubled, calm));
-      return found === undefined ? [] : describe(spell, ...found);
-    });
-  });
+      checkSpell(simulation, spell, troubled, calm);
+    }
+  }
+}
+
+/** Both lists have one kind of request, and are ascending by latency. */
+function checkSpell(
+  simulation: Simulation,
+  spell: BadSpell,
+  requests: readonly TimedRequest[],
+  calm: readonly TimedRequest[],
+): void {
+  const { plan, tally } = simulation;
+  const judged: TimedRequest[] = [];
+  for (const request of requests) {
+    const excuse = excuseOf(plan, spell, request);
+    const hasFailed = request.failure !== undefined;
+    const isLate = request.tookMs > lateAfterMs(calm);
+    if (excuse === undefined) judged.push(request);
+    else if (hasFailed || isLate) tally.excused('latency', excuse);
+    if (hasFailed || (isLate && excuse === undefined)) tally.note(LATE_OR_FAILED);
+  }
+  tally.judged('latency', judged.length);
+  const found = failureIn(judged) ?? slowestOf(judged, calm);
+  if (found !== undefined) simulation.violated('latency', describe(spell, ...found));
+}
+
+/** In the tally: late requests without an excuse, and failed ones even with one. */
+export const LATE_OR_FAILED = 'checker latency: late or failed';
+const TOTAL_SHARE_MAX = 0.001;
+/** Late requests come in bursts, so a few seeds may exceed the share. */
+const TOTAL_ALWAYS_ALLOWED = 20;
+
+/** What chance explains in one run must not happen in every run. Returns the violation, if there is one. */
+export function latencyOverAllSeeds(tally: Tally): readonly string[] {
+  const [count, judged] = [tally.count(LATE_OR_FAILED), tally.countJudged('latency')];
+  const allowed = Math.max(TOTAL_ALWAYS_ALLOWED, Math.floor(TOTAL_SHARE_MAX * judged));
+  if (count <= allowed) return [];
+  return [`latency: over all seeds, ${count} of ${judged} requests were late or failed, and ${allowed} may`];
+}
+
+/** Why the request may be late. Only a lost reply excuses a failure. */
+function excuseOf({ faults, spells = [] }: Plan, spell: BadSpell, request: TimedRequest): Excuse | undefined {
+  const { kind, failure, isForwarded } = request;
+  if (failure !== undefined)
+    return spells.some((one) => losesReply(one, request)) ? 'the reply was lost with the bad node' : undefined;
+  if (kind.startsWith('CRDT ') && isForwarded) return 'a forwarded increment is hedged late';
+  const waits = mayWait(kind, spell) || faults.some((fault) => holdsBackReply(fault, request));
+  return waits ? 'only the bad node had the reply' : undefined;
 }
 
 /**
  * These updates return the old value, which no receipt holds. If the others have accepted one, only its proposer has the
  * reply, and sends it after its own flush: see "What still waits" in docs/slow-nodes.md.
  */
-const mayWait = (kind: string, spell: BadSpell | undefined): boolean =>
-  kind === 'linearizable Redis update' && spell?.ailment === 'slow disk';
+const mayWait = (kind: string, spell: BadSpell): boolean =>
+  kind === 'linearizable Redis update' && spell.ailment === 'slow disk';
 
 /**
  * The same goes for a proposer that stops just after it has proposed such an update. The update must have begun shortly
@@ -105,7 +133,7 @@ function failureIn(requests: readonly TimedRequest[]): Finding | undefined {
 function slowestOf(requests: readonly TimedRequest[], calm: readonly TimedRequest[]): Finding | undefined {
   const bounds = [
     { boundMs: quantileMs(calm, 1) + MAX_MARGIN_MS, allowed: 0 },
-    { boundMs: quantileMs(calm, 0.99) + P99_MARGIN_MS, allowed: lateMax(requests.length) },
+    { boundMs: lateAfterMs(calm), allowed: lateMax(requests.length) },
   ];
   for (const { boundMs, allowed } of bounds) {
     const late = requests.filter(({ tookMs }) => tookMs > boundMs);
@@ -132,6 +160,8 @@ export function lateMax(count: number): number {
   }
   return late;
 }
+
+const lateAfterMs = (calm: readonly TimedRequest[]): number => quantileMs(calm, 0.99) + P99_MARGIN_MS;
 
 const quantileMs = (ascending: readonly TimedRequest[], quantile: number): number =>
   ascending[Math.ceil(quantile * ascending.length) - 1]?.tookMs ?? 0;

@@ -204,7 +204,7 @@ class RaceChecker {
 
   private whyUnchecked(write: RacingWrite): Excuse | undefined {
     if (write.copies.length > 0 && write.copies.every((dot) => this.isChecked(dot))) return undefined;
-    if (write.operation.readsOne && !isKeyed(write)) return 'the write read no majority';
+    if (this.asksForMinority(write)) return 'the write read no majority';
     if (this.isLocal(write)) return 'the write read only its zone';
     return this.readsMajority(write) ? undefined : 'the write read no majority';
   }
@@ -227,11 +227,16 @@ class RaceChecker {
     return plan.faults.filter((fault) => isOutage(fault) && fault.atMs <= endMs).length;
   }
 
+  /** With `n=1`, `r=1` is a majority. */
+  private asksForMinority(write: RacingWrite): boolean {
+    return write.operation.readsOne === true && !isKeyed(write) && this.simulation.plan.shape.n > 1;
+  }
+
   /** Whether no attempt can have been stored without reading a majority of all owners. */
   private readsMajority(write: RacingWrite): boolean {
-    const { kind, level, sloppy, readsOne } = write.operation;
+    const { kind, level, sloppy } = write.operation;
     const { nodes, n } = this.simulation.plan.shape;
-    if ((level === 'one' || readsOne) && !isKeyed(write)) return false;
+    if ((level === 'one' && !isKeyed(write)) || this.asksForMinority(write)) return false;
     const outages = this.outagesBefore(write);
     if (level === 'one' || (sloppy && nodes !== n)) return outages === 0;
     // An owner with a partial summary counts for `w`, but not for the majority, which others may then be too few for.

@@ -95,16 +95,32 @@ function rememberedBy(simulation: Simulation, id: NodeId, store: Store, nowMs: n
     return `${named(ended.key)} ${ended.siblings.some(isDeleted) ? 'is deleted' : 'has expired'}`;
   const counted = store.stats().objects;
   if (counted !== objects.length) return `${objects.length} objects are stored, and ${counted} counted`;
-  if (hadUnreadableRecords(simulation, id)) return undefined;
+  const [stale] = hadUnreadableRecords(simulation, id) ? [] : staleDueKeys(objects, store, nowMs);
+  return (
+    stale && `${named(stale.key)} is due in ${Math.round(stale.dueMs - nowMs)} ms, and has no value that ends then`
+  );
+}
+
+/** Counts what {@link remembered} has let pass. */
+export function countStaleDueKeys(simulation: Simulation): void {
+  for (const { id, store, node, isLost } of simulation.machines) {
+    if (store === undefined || node === undefined || isLost || !hadUnreadableRecords(simulation, id)) continue;
+    const nowMs = node.membership.peerClocks.nowMs() - GRACE_MS;
+    for (const { key } of staleDueKeys(objectsAt(simulation, id, store), store, nowMs))
+      simulation.violatedUnless('a damaged record hid its expiry', 'remains', `${id}: ${named(key)} is still due`);
+  }
+}
+
+/** The entries of the expiry index that no stored value needs. */
+function staleDueKeys(objects: ReturnType<typeof objectsAt>, store: Store, nowMs: number): readonly DueKey[] {
   const ends = new Set(objects.flatMap(({ key, siblings }) => siblings.map((one) => `${endOf(one)} ${key}`)));
   const crdts = new Set(objects.flatMap(({ key, siblings }) => (siblings.length === 0 ? key : [])));
   const isNeeded = ({ key, dueMs }: DueKey): boolean =>
     isTyped(key) || crdts.has(key) || ends.has(`${dueMs} ${key}`) || (dueMs > nowMs && dueMs < nowMs + AGAIN_MS);
   const index = new ExpiryIndex(store);
-  const left = [index.dueCursor, index.tombstoneCursor]
+  return [index.dueCursor, index.tombstoneCursor]
     .flatMap((cursor) => index.next(cursor, Number.POSITIVE_INFINITY, ALL))
-    .find((one) => !isNeeded(one));
-  return left && `${named(left.key)} is due in ${Math.round(left.dueMs - nowMs)} ms, and has no value that ends then`;
+    .filter((one) => !isNeeded(one));
 }
 
 /**
@@ -149,6 +165,7 @@ export function livingKeys(simulation: Simulation, nowMs: number): ReadonlyMap<s
     const [owner] = storesOf(simulation, partition).owners;
     for (const { key, object } of owner?.store.scan(partition, undefined, ALL) ?? []) {
       if (object === undefined || visible(decodeContainer(object).siblings, NO_TIMESTAMP, nowMs).length === 0) continue;
+      // A listing promises the keys that clients have written, and a page is only a part of one.
       if (isPageKey(key)) continue;
       const ofBucket = keys.get(bucketOf(key)) ?? new Set();
       keys.set(bucketOf(key), ofBucket.add(keyOf(key)));
@@ -198,7 +215,8 @@ function checkTombstones(simulation: Simulation): void {
 /** Beside its values: a context that some clock has caught up with, or an entry with neither. */
 function costs({ siblings, context }: Container, known: DotSet): boolean {
   const lost = subtract(context, known);
-  // Clocks with many gaps, as after a restore from too few backups, would cut the residue into more runs than it has.
+  // The promise is that space comes back, so the shorter form is right. Clocks with many gaps, as after a restore from
+  // too few backups, would cut the residue into more runs than it has.
   const couldShrink = lost !== context && runCount(lost) <= runCount(context);
   return couldShrink || (siblings.length === 0 && lost.length === 0);
 }

@@ -21,7 +21,7 @@ const NODE_BYTES = 16 * 1024;
 const PARTITION_BYTES = 64;
 /** A checksum, an entry in the expiry index, or all of a tombstone: `checkRemains` judges how long those stay. */
 const RECORD_BYTES = 128;
-/** A receipt, which may outlast the run. */
+/** A receipt. It may outlast the run, since a retry "within 10 minutes is applied once" (docs/guarantees.md). */
 const REQUEST_BYTES = 64;
 /** The log's current segment may have the size of its largest flush. */
 const SEGMENTS_MAX = 3;

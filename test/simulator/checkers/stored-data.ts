@@ -110,7 +110,10 @@ interface Difference {
   readonly partition: Partition;
 }
 
-/** A lost record stays in its node's hash. If the key is deleted and never looked up, only the alarm shows the loss. */
+/**
+ * "A lost record is repaired" (docs/guarantees.md), so this alarm is a true one. The record stays in its node's hash: if
+ * the key is deleted and never looked up, nothing else shows the loss.
+ */
 const hasLostRecord = ({ machines }: Simulation, id: NodeId, { peer, partition }: Difference): boolean =>
   machines.some((one) => (one.id === id || one.id === peer) && one.disk.hasLoss(partition));
 

@@ -2,6 +2,7 @@ import { decodeContainer, EMPTY_CONTAINER } from '../../../src/core/causality/co
 import { formatDot } from '../../../src/core/causality/dot.ts';
 import { dotSetOf, hasDot, isSubset, subtract, union } from '../../../src/core/causality/dot-set.ts';
 import type { ObjectKey } from '../../../src/core/ids.ts';
+import { isBelowMajority } from '../../../src/core/quorum/quorum-spec.ts';
 import { ALL_ZONES, headOf } from '../../../src/core/versions/version.ts';
 import type { Answer, Request, WriteEvent } from '../history.ts';
 import type { Simulation } from '../simulation.ts';
@@ -208,11 +209,11 @@ function acknowledged({ history, machines }: Simulation, key: ObjectKey): readon
     if (answer?.kind !== 'written') return [];
     const [event] = history.acknowledgedEvents(request);
     if (event !== undefined && (history.wasOwnerless(event) || history.isLost(event))) return [];
-    const { level, sloppy } = operation;
+    if (event?.write?.majorityZone === ALL_ZONES) return [{ request, answer, hasRead: true }];
+    const { level, readLevel = 'quorum', sloppy } = operation;
     const isStrict = level !== 'local_quorum' && (sloppy === false || machines.length === answer.n);
-    const hasRead =
-      event?.write?.majorityZone === ALL_ZONES ||
-      (isStrict && operation.readLevel === undefined && answer.required > answer.n / 2);
+    // With a smaller `r`, a write promises to replace only what such a read would see (docs/consistency.md).
+    const hasRead = isStrict && !isBelowMajority(readLevel, answer.n) && answer.required > answer.n / 2;
     return [{ request, answer, hasRead }];
   });
 }

@@ -113,7 +113,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a write whose receipt may be gone counts as not carried out',
     rule: 'apply-write-once',
-    file: 'features/linearizable/paxos/proposer.js',
+    file: 'features/linearizable/paxos/key-past.js',
     find: 'return this.history.isCompleteSince(base.current);',
     replace: 'return true;',
     seedsMax: 1,
@@ -140,7 +140,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a write is applied although the horizon is past its origin',
     rule: 'apply-write-once',
-    file: 'features/linearizable/paxos/proposer.js',
+    file: 'features/linearizable/paxos/key-past.js',
     find: 'this.history.horizon > origin',
     replace: 'false',
     seedsMax: 400,
@@ -150,9 +150,9 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
     name: 'a first attempt ignores the horizon',
     rule: 'apply-write-once',
     file: 'features/linearizable/paxos/proposer.js',
-    find: 'const isOutOfRange = this.isBehindHorizon(origin, origins) ||',
+    find: 'const isOutOfRange = this.past.isBehindHorizon(origin, origins) ||',
     replace:
-      'const isOutOfRange = ((request.isHedge || this.hasProposed(index)) && this.isBehindHorizon(origin, origins)) ||',
+      'const isOutOfRange = ((request.isHedge || this.hasProposed(index)) && this.past.isBehindHorizon(origin, origins)) ||',
     seedsMax: 400,
     ...COMMON,
   },
@@ -160,10 +160,10 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
     name: 'a key without a version has no horizon',
     rule: 'apply-write-once',
     file: 'features/linearizable/paxos/proposer.js',
-    find: 'const isOutOfRange = this.isBehindHorizon(origin, origins) ||',
+    find: 'const isOutOfRange = this.past.isBehindHorizon(origin, origins) ||',
     // Hedges keep the check: one that cancelled an origin behind the horizon would break an invariant first.
     replace:
-      'const isOutOfRange = ((request.isHedge || this.past.current !== undefined) && this.isBehindHorizon(origin, origins)) ||',
+      'const isOutOfRange = ((request.isHedge || this.past.current !== undefined) && this.past.isBehindHorizon(origin, origins)) ||',
     seedsMax: 400,
     ...COMMON,
   },

@@ -13,8 +13,8 @@ export const PROPERTY_MUTATIONS: readonly Mutation[] = [
   {
     ...SYNC,
     name: 'a change of properties is acknowledged before the members have applied it',
-    find: 'void this.confirmAtLeader()',
-    replace: 'void Promise.resolve()',
+    find: 'this.confirmAtLeader()',
+    replace: 'Promise.resolve()',
   },
   {
     ...SYNC,

@@ -159,8 +159,9 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
     name: 'losers stay hidden until the next write to their key',
     rule: 'ranked-races',
     file: 'core/reduction/reconcile.js',
-    find: 'settle(kept, context)',
-    replace: 'dropLwwLosers(merged, context)',
+    find: 'const actor = losers && facts.writingActor();',
+    replace:
+      'const actor = change.added.some((dot) => dot.actor !== facts.safeActor()) ? undefined : facts.writingActor();',
     checkers: ['flips'],
     seedsMax: 1,
     scenario: 'a put is read, loses to a racing one, and the winner is deleted',

@@ -5,6 +5,14 @@ const LASTING = { rule: 'lasting-receipts', test: 'test/integration/linearizable
 /** The archive of linearizable receipts, and the upgrade that it needs. */
 export const RECEIPT_MUTATIONS: readonly Mutation[] = [
   {
+    name: 'the receipt of another write counts for an increment',
+    rule: 'idempotent-retries',
+    file: 'features/linearizable/paxos/linearizable-write.js',
+    find: ' && write.change.digest === undefined',
+    replace: '',
+    test: 'test/integration/linearizable/counters.test.ts',
+  },
+  {
     name: 'receipts that leave a linearizable version stay only in memory',
     file: 'features/linearizable/paxos/proposer.js',
     find: 'nextChunk(current, first, nowMs)',
@@ -13,7 +21,7 @@ export const RECEIPT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a write that may be a retry is applied although the archive has a gap',
-    file: 'features/linearizable/paxos/proposer.js',
+    file: 'features/linearizable/paxos/key-past.js',
     find: '? isArchiveComplete :',
     replace: '? true :',
     ...LASTING,

@@ -199,12 +199,9 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the sibling limit is looked at after the write was stored',
     rule: 'honest-outcomes',
-    file: 'replica/replicas.js',
-    find: `            this.checkLimits(copy, key, before, stored);
-        const sequence = versions.reserveTimestamps(copy.apply(key, before, stored, allDots(change)));`,
-    replace: `{}
-        const sequence = versions.reserveTimestamps(copy.apply(key, before, stored, allDots(change)));
-        if (write.change.kind !== "delete") this.checkLimits(copy, key, before, stored);`,
+    file: 'replica/partition/partition-replica.js',
+    find: 'check?.(change.stored);',
+    replace: 'try { check?.(change.stored); } catch (error) { this.commit(key, before, pending); throw error; }',
     checkers: ['crash', 'refusals', 'convergence'],
     seedsMax: 5,
   },

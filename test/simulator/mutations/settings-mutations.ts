@@ -46,7 +46,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'losers of lww are dropped without a proof of the settings',
     rule: 'drop-on-proof',
-    file: 'replica/partition/key-context.js',
+    file: 'replica/partition/key-facts.js',
     find: 'this.deps.lwwProof.until(this.key)',
     replace: 'this.deps.lwwUntil(this.key)',
     test: STALE_SETTINGS,

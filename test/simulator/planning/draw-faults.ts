@@ -115,14 +115,28 @@ const OTHERS: Partial<Record<Feature, (dice: Dice, plan: Plan) => readonly Fault
   rot: (dice, plan) => several(dice.whole(1, 5), () => ({ kind: 'rot', ...target(dice, plan), place: dice.next() })),
   'workload-rot': (dice, plan) =>
     several(dice.whole(1, 5), () => ({ kind: 'rot', ...target(dice, plan), place: dice.next(), isOfWorkload: true })),
-  'silent-loss': (dice, plan) =>
-    several(dice.whole(1, 6), () => ({
-      kind: 'rot',
-      ...target(dice, plan),
-      place: dice.next(),
-      loss: dice.chance(0.5) ? 'key' : 'record',
-      ...(dice.chance(0.4) ? { isOfWorkload: true } : {}),
-    })),
+  'silent-loss': (dice, plan) => [
+    ...several(
+      dice.whole(1, 6),
+      (): Fault => ({
+        kind: 'rot',
+        ...target(dice, plan),
+        place: dice.next(),
+        loss: dice.chance(0.5) ? 'key' : 'record',
+        ...(dice.chance(0.4) ? { isOfWorkload: true } : {}),
+      }),
+    ),
+    ...several(
+      dice.whole(0, 4),
+      (): Fault => ({
+        kind: 'rot',
+        ...target(dice, plan),
+        place: dice.next(),
+        isOfMarks: true,
+        ...(dice.chance(0.6) ? { loss: dice.chance(0.5) ? 'key' : 'record' } : {}),
+      }),
+    ),
+  ],
   vanish: (dice, plan) => [{ kind: 'vanish', ...target(dice, plan), place: dice.next() }],
   // A flush takes seconds: the other nodes have to do without this one.
   'hanging-disk': (dice, plan) => [

@@ -1,4 +1,5 @@
 import { withBackups } from '../workloads/backups/backup-plan.ts';
+import { drawIncrements } from '../workloads/bounded-counters.ts';
 import { drawWaves, withSteadyClocks } from '../workloads/churn.ts';
 import { drawLinearizableOperations } from '../workloads/linearizable-keys.ts';
 import { withRedis } from '../workloads/redis/redis-plan.ts';
@@ -39,7 +40,11 @@ const WORKLOADS: Additions = {
     shape: { ...plan.shape, splicedBytes: Math.floor(1000 * roll(plan.seed, 331)) },
     typedOperations: drawTypedOperations(plan),
   }),
-  linearizable: (plan) => ({ ...plan, agreedOperations: drawLinearizableOperations(plan) }),
+  linearizable: (plan) => ({
+    ...plan,
+    agreedOperations: drawLinearizableOperations(plan),
+    increments: drawIncrements(plan),
+  }),
   churn: (plan) => ({ ...plan, shape: withSteadyClocks(plan.shape), waves: drawWaves(plan) }),
 };
 

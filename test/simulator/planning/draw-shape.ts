@@ -12,6 +12,7 @@ export function drawShape(seed: number, features: Features): ClusterShape {
     ...(roll(seed, 9) < 0.5 ? {} : { fullReplyBytes: 0 }),
     ...(roll(seed, 16) < 0.7 ? {} : { dotLogMax: 2 + Math.floor(40 * roll(seed, 17)) }),
     ...(roll(seed, 18) < 0.8 ? {} : { remembersWrites: true as const }),
+    ...(roll(seed, 73) < 0.7 ? {} : { isCold: true as const }),
     ...drawRetirement(seed),
     ...(features.has('upgrade') && { upgraded: 1 + Math.floor(5 * roll(seed, 29)) }),
     ...(features.has('partition-keys') && { hasPartitionKeys: true as const }),

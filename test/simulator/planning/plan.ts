@@ -2,6 +2,7 @@ import type { CountLevel, QuorumLevel } from '../../../src/core/quorum/quorum-sp
 import type { MetadataLogLimits } from '../../../src/membership/raft-group/raft-storage.ts';
 import type { SyncLimits } from '../../../src/repair/anti-entropy/messages/sent-keys.ts';
 import type { BackupRound } from '../workloads/backups/backup-plan.ts';
+import type { Increment } from '../workloads/bounded-counters.ts';
 import type { Wave } from '../workloads/churn.ts';
 import type { LinearizableOperation } from '../workloads/linearizable-keys.ts';
 import type { RacingOperation } from '../workloads/racing-clients.ts';
@@ -43,6 +44,8 @@ export interface Plan {
   readonly typedOperations?: readonly TypedOperation[];
   /** Requests for a bucket that refuses conflicts. Left out: none. */
   readonly agreedOperations?: readonly LinearizableOperation[];
+  /** Of counters in the same bucket. */
+  readonly increments?: readonly Increment[];
   /** Requests for large Redis collections. Left out: none. */
   readonly collectionOperations?: readonly CollectionOperation[];
   /** The `quotaBytes` of their bucket. */
@@ -115,6 +118,8 @@ export interface ClusterShape {
   readonly fullReplyBytes?: number;
   /** Of so few writes the nodes remember the keys for each other. */
   readonly dotLogMax?: number;
+  /** Keys are prefetched, as with more data than memory. */
+  readonly isCold?: true;
   /**
    * A process knows the keys of the writes that its log still has from the one before. Left out: not, as schedules made
    * by hand expect.
@@ -245,10 +250,12 @@ export type Fault =
       readonly place: number;
       /** It strikes a key of a workload. Left out: one of the default bucket, or a page. */
       readonly isOfWorkload?: true;
+      /** It strikes a record of fingerprints instead of an object. */
+      readonly isOfMarks?: true;
       /** A bit of the object's key flips, or the object is gone. Left out: a byte of its value changes. */
       readonly loss?: 'key' | 'record';
     }
-  /** The process ends, the disk loses two objects of a partition, and the process is started again. */
+  /** The process ends, the disk loses two objects of a partition and its fingerprints, and the process starts again. */
   | { readonly kind: 'vanish'; readonly atMs: number; readonly node: number; readonly place: number }
   /**
    * The process ends, and the next one is given a data folder of another cluster of the same name, until it has ended

@@ -12,8 +12,22 @@ export interface NamedRun {
 export const PLANS = 'test/simulator/plans';
 
 /** Schedules are saved instead of seeds, because a seed draws another schedule once the generator changes. */
-export const NAMED_RUNS: readonly NamedRun[] = [
-  // Faults of the product.
+export const PRODUCT_FAULTS: readonly NamedRun[] = [
+  {
+    name: 'A delivered hint left its expiry in the index, because the node had a later touch of the same value.',
+    file: '992187246.json.gz',
+    failsOn: '67f493ee',
+  },
+  {
+    name: 'A write that a full disk rejected made the store log its damage, which broke an invariant of the write.',
+    file: '267162899.json.gz',
+    failsOn: 'c8ce35c5',
+  },
+  {
+    name: 'A Redis write was told WRONGTYPE, because its bucket was deleted just after it had been checked.',
+    file: '329908031.json.gz',
+    failsOn: '2c63a667',
+  },
   {
     name: 'An expired value became a tombstone that was due with another one, lost its index entry, and stayed.',
     file: '152530419.json.gz',
@@ -199,6 +213,10 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     file: '272036216.json.gz',
     failsOn: '067e56b9',
   },
+];
+
+/** Schedules that failed although the product kept its promises. They test the checkers and the simulator. */
+export const FALSE_ALARMS: readonly NamedRun[] = [
   // Limits of the product, which the checkers must allow.
   {
     name: 'A change of members during an upgrade may put two replicas on one machine, if the status warns of it.',
@@ -409,5 +427,9 @@ export const NAMED_RUNS: readonly NamedRun[] = [
     name: 'All owners had restored a damaged record, and a partial count had its key twice.',
     file: '1895096403.json.gz',
     failsOn: '52a9d37e',
+  },
+  {
+    name: 'A simulated read went on for 20 s after its slow disk had healed.',
+    file: '899449597.json.gz',
   },
 ];

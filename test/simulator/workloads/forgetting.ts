@@ -1,5 +1,5 @@
 import { unlisted } from '../checkers/listings.ts';
-import { remembered } from '../checkers/remains.ts';
+import { countStaleDueKeys, remembered } from '../checkers/remains.ts';
 import type { Simulation } from '../simulation.ts';
 import { wallMsOf } from '../world/world.ts';
 
@@ -42,6 +42,7 @@ export async function forgetDeletedKeys(simulation: Simulation): Promise<number>
     left = remembered(simulation);
   }
   if (left !== undefined) simulation.violated('remains', `when nothing has to be remembered: ${left}`);
+  else countStaleDueKeys(simulation);
   const unlike = left === undefined ? await simulation.found(unlisted(simulation)) : undefined;
   if (unlike !== undefined) simulation.violated('listings', unlike);
   return minutes * MINUTE_MS;

@@ -26,6 +26,7 @@ import type { Simulation } from '../simulation.ts';
 import { Dice } from '../world/chance.ts';
 import type { Minted, MintedChange } from '../world/observed-store.ts';
 import { LABEL } from '../world/world.ts';
+import { BoundedCounters } from './bounded-counters.ts';
 import { batchesOf, type Send, sendAlone, sendTogether } from './sending.ts';
 import type { Workload } from './workload.ts';
 
@@ -123,11 +124,16 @@ export class LinearizableKeys implements Workload {
   /** The value that was written last, by key. */
   private readonly written = new Map<string, Seen>();
   private moment = 0;
+  readonly counters: BoundedCounters;
 
   constructor(
     private readonly simulation: Simulation,
     readonly operations: readonly LinearizableOperation[],
-  ) {}
+  ) {
+    this.counters = new BoundedCounters(simulation, (key, { written, quorum }) => {
+      if (written !== undefined) simulation.copies.acknowledged(this.storedFor(key, written.dot), quorum);
+    });
+  }
 
   /** By key. A write that is known not to have been carried out is left out, so that the check fails if it was. */
   get histories(): readonly (readonly (Operation<RegisterInput, RegisterOutput> & Pick<Asked, 'key' | 'begun'>)[])[] {
@@ -149,6 +155,7 @@ export class LinearizableKeys implements Workload {
     api?.putBucket(this.bucket, { conflict: 'refuse' }, SETUP_MS).then(
       () => {
         tally.note('a bucket refuses conflicts');
+        this.counters.begin(this.bucket);
         for (const batch of batchesOf(this.operations))
           world.schedule(batch[0].atMs, LABEL.operation, () => {
             if (batch.length === 1) return this.run(batch[0]);

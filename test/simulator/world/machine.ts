@@ -36,6 +36,7 @@ export interface MachineOptions {
   readonly startsAsPrevious: boolean;
   readonly exchange?: SyncLimits | undefined;
   readonly fullReplyBytes?: number | undefined;
+  readonly isCold?: boolean | undefined;
   readonly dotLogMax?: number | undefined;
   readonly remembersWrites: true | undefined;
   readonly retirementMs?: number | undefined;
@@ -265,6 +266,7 @@ export class Machine {
     const { checksum32, hash64 } = hashes;
     const engine = await openStore({
       ...this.disk.devices(life),
+      pageCache: this.options.isCold ? this.disk.pageCache(life) : undefined,
       disk: { name: this.id, keptBytes: 0, space: () => this.disk.space() },
       clock,
       logger,

@@ -27,9 +27,10 @@ export class Rotting {
   constructor(private readonly simulation: Simulation) {}
 
   /** Damages one of the machine's objects that may be, chosen by `place`. False when there is none at present. */
-  strike({ node, place, isOfWorkload, loss }: Extract<Fault, { kind: 'rot' }>): boolean {
+  strike({ node, place, isOfWorkload, isOfMarks, loss }: Extract<Fault, { kind: 'rot' }>): boolean {
     const machine = this.simulation.machine(node);
-    // A start identifies one lost object of a partition. With more damage there it resyncs, as after `vanish`.
+    if (isOfMarks) return this.strikeMarks(machine, place, loss);
+    // Without fingerprints, a start identifies one lost object of a partition. With more it resyncs, as after `vanish`.
     const crowded = this.left((one) => one.machine === machine && (loss !== undefined || one.record === undefined));
     const candidates = machine.disk.objects().flatMap((entry) => {
       const [partition, key] = addressOf(entry);
@@ -54,6 +55,19 @@ export class Rotting {
     return true;
   }
 
+  /** Fingerprints can be derived again, so any of them may be damaged at any time. */
+  private strikeMarks({ id, disk }: Machine, place: number, loss: 'key' | 'record' | undefined): boolean {
+    const records = disk.marks();
+    const record = records[Math.floor(place * records.length)];
+    if (record === undefined) return false;
+    if (loss === 'key') disk.flipKey(record);
+    else if (loss === 'record') disk.vanish(record);
+    else disk.rot(record);
+    this.simulation.say(id, `a record of its fingerprints loses its ${loss ?? 'value'}`);
+    this.simulation.tally.note('stored fingerprints were damaged');
+    return true;
+  }
+
   /** Whether the machine has the write for good, and could tell of it. */
   holds(machine: Machine, partition: Partition, key: ObjectKey, dot: Dot): boolean {
     const { store } = machine;
@@ -67,10 +81,9 @@ export class Rotting {
     return this.left((one) => one.machine === machine).length > 0;
   }
 
-  /** Whether it has had several damaged records in one partition. If a rebuild drops them, it resyncs that partition. */
-  mayResync(machine: Machine): boolean {
-    const partitions = this.rotten.filter((one) => one.machine === machine).map(({ partition }) => partition);
-    return new Set(partitions).size < partitions.length;
+  /** Whether it has had several damaged records in the partition. If a rebuild drops them, it may not know their keys. */
+  mayResync(machine: Machine, partition: Partition): boolean {
+    return this.rotten.filter((one) => one.machine === machine && one.partition === partition).length > 1;
   }
 
   /** Whether an owner's record of the key is damaged. */

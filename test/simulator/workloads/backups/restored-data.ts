@@ -150,31 +150,40 @@ export class RestoredData {
       const own = inClock.find(({ added }) => added.some(({ dot }) => sameDot(dot, sibling.dot)));
       const later = applied
         .filter((write) => own === undefined || !covers(own, write.dot))
-        .find((write) => replaces(write, sibling, (both) => reduce(both, this.winsUntil(write, applied))));
-      if (later !== undefined) this.report(key, `${name} is back, although ${formatDot(later.dot)} has replaced it`);
+        .filter((write) => replaces(write, sibling, (both) => reduce(both, this.winsUntil(write, applied))));
+      const certain = later.find((write) => !this.mayOnlyHide(write, sibling, applied));
+      const winner = certain ?? later[0];
+      const excuse = certain === undefined ? 'the winner was overwritten while its bucket left lww' : undefined;
+      if (winner !== undefined)
+        this.report(key, `${name} is back, although ${formatDot(winner.dot)} has replaced it`, excuse);
       if (own === undefined)
         this.report(key, `${name} was not written to the current bucket of that name`, this.warningOf(key));
     }
   }
 
   /**
-   * A value may have expired, or have been replaced, before its bucket got LWW. Then it has beaten nothing. Nor has one
-   * that was replaced while its bucket left LWW: without a proof, the owner had only hidden the losers.
+   * A value may have expired, or have been replaced, before its bucket got LWW. Then it has beaten nothing, since until
+   * then "concurrent writes are kept" (docs/guarantees.md).
    */
   private winsUntil(write: JournalEntry, applied: readonly JournalEntry[]): Timestamp {
-    const { key, added } = write;
-    const mayExpire = added.some(({ version }) => headOf(version).expiresMs !== undefined);
-    const successors = applied.filter(({ replaced }) => replaced.some((dot) => sameDot(dot, write.dot)));
-    const untilAt = ({ epoch }: JournalEntry): Timestamp => {
-      const state = this.restore.original.stateAt(epoch as Epoch);
-      return state === undefined ? NO_TIMESTAMP : lwwUntil(state, key);
-    };
-    if (this.lwwUntil(key) !== LWW_FOREVER && successors.map(untilAt).includes(LWW_FOREVER)) return NO_TIMESTAMP;
-    return Math.min(
-      this.lwwUntil(key),
-      ...(mayExpire ? [write] : []).map(untilAt),
-      ...successors.map(untilAt),
-    ) as Timestamp;
+    const mayExpire = write.added.some(({ version }) => headOf(version).expiresMs !== undefined);
+    const ends = [...(mayExpire ? [write] : []), ...successorsOf(write, applied)];
+    return Math.min(this.lwwUntil(write.key), ...ends.map((one) => this.lwwUntilAt(one))) as Timestamp;
+  }
+
+  /**
+   * Whether the write has won only by LWW, and was replaced before its bucket had left LWW. Without a proof of the
+   * bucket's properties, the owner had only hidden the loser.
+   */
+  private mayOnlyHide(write: JournalEntry, loser: Sibling, applied: readonly JournalEntry[]): boolean {
+    if (this.lwwUntil(write.key) === LWW_FOREVER) return false;
+    if (replaces(write, loser, (both) => reduce(both, NO_TIMESTAMP))) return false;
+    return successorsOf(write, applied).some((one) => this.lwwUntilAt(one) === LWW_FOREVER);
+  }
+
+  private lwwUntilAt({ key, epoch }: JournalEntry): Timestamp {
+    const state = this.restore.original.stateAt(epoch as Epoch);
+    return state === undefined ? NO_TIMESTAMP : lwwUntil(state, key);
   }
 
   /** The warning covers only the keys that have a record or a hint in the backup that it names. */
@@ -249,7 +258,13 @@ export function checkFolders(restored: Simulation, folders: readonly RestoredFol
     }
 }
 
-/** Whether the write has replaced that one, or its client had read it. Then timestamps decide nothing. */
+const successorsOf = (write: JournalEntry, applied: readonly JournalEntry[]): readonly JournalEntry[] =>
+  applied.filter(({ replaced }) => replaced.some((dot) => sameDot(dot, write.dot)));
+
+/**
+ * Whether the write has replaced that one, or its client had read it. Then timestamps decide nothing: a write with the
+ * context of a read replaces what that read saw (docs/guarantees.md).
+ */
 function covers({ replaced, write }: JournalEntry, other: Dot): boolean {
   const context = write?.change.kind === 'put' || write?.change.kind === 'delete' ? write.context : undefined;
   return replaced.some((dot) => sameDot(dot, other)) || hasDot(context ?? EMPTY_DOTS, other);

@@ -1,5 +1,6 @@
-import { objectKey } from '../../../../src/core/ids.ts';
+import { type ObjectKey, objectKey } from '../../../../src/core/ids.ts';
 import { checkCollections, expectAllPages, expectNoPages } from '../../checkers/collections.ts';
+import { lacksVote } from '../../checkers/wrong-clocks.ts';
 import type { Excuse } from '../../excuses.ts';
 import type { Simulation } from '../../simulation.ts';
 import { COLLECTIONS_BUCKET } from '../large-collections.ts';
@@ -30,10 +31,17 @@ export async function endCollections(simulation: Simulation): Promise<void> {
   const clients = types.map((type) => new LastClient(simulation, type));
   for (const client of clients) await client.expectLittleGarbage();
   await clients[0]?.setQuota(undefined);
-  if (!simulation.areClocksRight) await simulation.until(FLOOR_REACHED_MS, () => false);
+  if (!simulation.areClocksRight) await waitForVotes(simulation, keys);
   await expectSuccess(() => collections.shrink(types.slice(1)));
   await expectSuccess(() => collections.readAll());
   if (violations.length === 0) checkCollections(simulation);
   await clients[0]?.run();
   await expectNoPages(simulation, collections);
+}
+
+/** Excuses only the delay: the writes that follow must succeed. */
+async function waitForVotes(simulation: Simulation, keys: readonly ObjectKey[]): Promise<void> {
+  for (const key of keys)
+    if (lacksVote(simulation, key, 0)) simulation.tally.excused('collections', 'an owner was late to vote');
+  await simulation.until(FLOOR_REACHED_MS, () => false);
 }
