@@ -1,6 +1,6 @@
 /** Sessions that end after 30 idle minutes, or with their logout, whatever changes them meanwhile. */
 import { randomUUID } from 'node:crypto';
-import { QuorateClient } from 'quorate';
+import { QuorateClient, UNCHANGED } from 'quorate';
 
 const client = new QuorateClient(['127.0.0.1:8081', '127.0.0.1:8082', '127.0.0.1:8083'], { retryWrites: true });
 // In a bucket that is not linearizable, a write survives a concurrent delete.
@@ -19,7 +19,9 @@ const prolong = async (id) => (await client.touch('web-sessions', id, { ttl: '30
 
 /** After a concurrent logout, the function is called again without a session, and must not create one. */
 const change = (id, edit) =>
-  client.update('web-sessions', id, async ([session]) => session && { json: await edit(session.json()) }, { keep: true });
+  client.update('web-sessions', id, async ([session]) => (session ? { json: await edit(session.json()) } : UNCHANGED), {
+    keep: true,
+  });
 
 const id = await logIn('ann');
 console.log('active:', await prolong(id));
