@@ -41,7 +41,9 @@ export class Containers {
     const storage = join(this.folder, 'storage.conf');
     const containers = join(this.folder, 'containers.conf');
     const [graph, run] = ['images', 'run'].map((name) => join(this.folder, name));
-    writeFileSync(storage, `[storage]\ndriver = "${driver()}"\ngraphroot = "${graph}"\nrunroot = "${run}"\n`);
+    // Otherwise podman mounts its folder of layers onto itself. It can leave that mount behind, which blocks the removal.
+    const noMount = '[storage.options.overlay]\nskip_mount_home = "true"\n';
+    writeFileSync(storage, `[storage]\ndriver = "${driver()}"\ngraphroot = "${graph}"\nrunroot = "${run}"\n${noMount}`);
     // More than the limits of this process is refused to a container within a container.
     const limits = '"nofile=4096:4096", "nproc=4096:4096"';
     writeFileSync(
@@ -73,7 +75,8 @@ export class Containers {
 
   async remove(): Promise<void> {
     await this.podman('rm', '--all', '--force', '--time', '0');
-    rmSync(this.folder, { recursive: true, force: true });
+    // Each container's monitor may still be cleaning up.
+    rmSync(this.folder, { recursive: true, force: true, maxRetries: 10 });
   }
 
   private async makeBase(): Promise<void> {
