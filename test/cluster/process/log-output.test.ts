@@ -63,7 +63,8 @@ describe.skipIf(process.platform !== 'linux')('a log', () => {
     closeSync(writer);
     await lost(child, 1);
     const first = Buffer.alloc(400);
-    readSync(reader, first);
+    // Lines are lost before the first write has begun. Until then, a read fails with EAGAIN.
+    await expect.poll(() => readSync(reader, first)).toBe(first.length);
     expect(first.toString()).toBe(`${'0'.padStart(199, '.')}\n${'1'.padStart(199, '.')}\n`);
     expect(await stop(child)).toBe(0);
     closeSync(reader);
