@@ -88,6 +88,27 @@ it('one feed more than a node serves is refused, also while others wait for thei
   expect([rejected.status, rejected.headers['retry-after']]).toEqual([429, '1']);
 });
 
+it('a snapshot leaves the event loop to others after each step, even if no step has to wait', async () => {
+  const steps = 20;
+  const blocked: boolean[] = [];
+  let isBlocked = false;
+  const snapshot: FeedStep = { ...STEP, positions: [{ kind: 'snapshot' }] };
+  const next = async (): Promise<FeedStep> => {
+    if (blocked.length === steps) return new Promise<never>(() => {});
+    blocked.push(isBlocked);
+    isBlocked = true;
+    setImmediate(() => {
+      isBlocked = false;
+    });
+    return snapshot;
+  };
+  const http = await startHttp(Object.assign(new MemoryStore(), { feeds: { begin: () => snapshot, next } }));
+  edges.push(http);
+  connectTo(http.port).write(requestBytes('GET', '/v1/changes/b?since=beginning'));
+  await expect.poll(() => blocked.length).toBe(steps);
+  expect(blocked).not.toContain(true);
+});
+
 it('a plus in the query is a blank', async () => {
   const asked: FeedRequest[] = [];
   const node = await start((request) => {

@@ -2,7 +2,6 @@
 
 import { Hono } from 'hono';
 import { StoreError } from '../../contracts/errors.ts';
-import { sleep } from '../../contracts/ports.ts';
 import type { SiblingView } from '../../coordinator/api.ts';
 import { bufferOf } from '../../core/bytes.ts';
 import { CONTENT_TYPES, plainValue, typeOfPlain, valueInPlain } from '../../features/collections/types/json-form.ts';
@@ -51,7 +50,7 @@ async function read(http: HttpContext, ctx: RequestContext): Promise<void> {
   const release = found.pages?.hold(found.value);
   try {
     sendHead(ctx, 200, headers);
-    await sendStream(http, ctx, new PieceStream(http, ctx, found, value));
+    await sendStream(http, ctx, new PieceStream(ctx, found, value));
   } finally {
     release?.();
   }
@@ -63,7 +62,6 @@ class PieceStream implements ResponseStream {
   private position: number | undefined;
 
   constructor(
-    private readonly http: HttpContext,
     private readonly ctx: RequestContext,
     private readonly found: SiblingView,
     private readonly value: Collection,
@@ -73,8 +71,6 @@ class PieceStream implements ResponseStream {
     const { position, value, found } = this;
     if (position === undefined) return this.description();
     if (position === sizeOf(value)) return undefined;
-    // Yields to other requests. Otherwise a reader that never causes backpressure would occupy the event loop.
-    await sleep(this.http.options.clock, 0);
     const compute = (): Collection => pieceAt(value, position);
     const piece = found.pages === undefined ? compute() : await found.pages.run(compute);
     this.position = position + sizeOf(piece);

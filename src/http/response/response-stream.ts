@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import { setImmediate as nextTick } from 'node:timers/promises';
 import { StoreError } from '../../contracts/errors.ts';
 import type { Clock } from '../../contracts/ports.ts';
 import { SMALL_BYTES } from '../../serving/load-limits.ts';
@@ -107,6 +108,8 @@ class StreamSender {
       chunk.end(this.http, this.ctx);
     }
     chunk.sent?.();
+    // Yields to other requests. Otherwise a reader that never causes backpressure would occupy the event loop.
+    await nextTick();
     if (this.reason !== undefined) throw this.reason;
     return true;
   }
