@@ -2,6 +2,7 @@
 import type { Command } from 'commander';
 import { LocalCluster } from '../../src/testing/local-cluster.ts';
 import { partOf, positive, several, whole } from '../command/options.ts';
+import { TIMEOUT_MS } from '../load/measure.ts';
 import { type Outcome, recorded } from '../report/long-runs.ts';
 import { checkMachine } from '../report/machine.ts';
 import { machineText } from '../report/method.ts';
@@ -54,7 +55,9 @@ async function churn(options: ChurnOptions): Promise<Outcome> {
   const intervalS = Math.max(INTERVAL_S_MIN, Math.min(INTERVAL_S_MAX, seconds / INTERVALS));
   const setup = `3 nodes, n=3, ${count(keys)} keys of ${count(value)} bytes in each bucket; figures are of all nodes`;
   process.stdout.write(`${machineText(await checkMachine())}\n${setup}\n\n`);
-  const cluster = await LocalCluster.start({ flags: COLLECTING_FLAGS });
+  // Each reading pauses the nodes for a garbage collection, so requests get as long as the clients wait.
+  const settings = { timeouts: { request: `${TIMEOUT_MS}ms` } };
+  const cluster = await LocalCluster.start({ flags: COLLECTING_FLAGS, settings });
   const { readings, buckets } = await cluster.during(async () => {
     const buckets = await Promise.all(kinds.map((kind) => ChurnedBucket.open(kind, cluster, options)));
     const runs = buckets.map((bucket) => bucket.run());
