@@ -60,6 +60,8 @@ describe.skipIf(!hasBrowser)('the page', () => {
     await button('Edit').waitFor();
     expect(await stored('carts/42')).toBe('milk, bread');
 
+    // The page deletes only what it shows, and shows the saved value once it has read it again.
+    await page.getByText('milk, bread').waitFor();
     await button('Delete').click();
     await button('Delete what you see').click();
     await page.getByText('This key does not exist.').waitFor();
