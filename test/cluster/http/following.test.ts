@@ -16,10 +16,12 @@ it('the client has the last state of every key, whatever happens to its node', a
   const writer = new QuorateClient([cluster.url('n3')]);
   const controller = new AbortController();
   const [seen, breaks] = [new Map<string, string | undefined>(), [] as string[]];
+  const completeParts = new Set<number>();
   const follow = async (): Promise<void> => {
     const reader = new QuorateClient([cluster.url('n1'), cluster.url('n2')]);
     for await (const event of reader.changes('carts', { since: 'beginning', signal: controller.signal })) {
       if (event.kind === 'interrupted') breaks.push(event.error.code);
+      if (event.kind === 'complete') completeParts.add(event.part);
       if (event.kind === 'change') seen.set(event.key, event.siblings[0]?.text());
     }
   };
@@ -37,6 +39,9 @@ it('the client has the last state of every key, whatever happens to its node', a
     await done(() => writer.delete('carts', 'b'));
     await eventually(async () => (seen.get('a') === text && seen.has('b') && !seen.get('b') ? true : undefined));
   };
+  // A snapshot does not mention a key that has come and gone before it.
+  const { partitions } = await writer.cluster();
+  await eventually(async () => completeParts.size === partitions);
   await changed('before');
   cluster.freeze('n1');
   await changed('while n1 stands still');
