@@ -41,7 +41,9 @@ describe.runIf(process.platform === 'linux')('the benchmark of a bad node', () =
   });
 
   it('cuts off, kills and restarts a whole machine, and reads through a client of it', async () => {
-    const { runs } = await measure('machines', '--fault', 'loss-in,return', '--processes', '2', '--client');
+    // On a busy machine, the first requests to six cold processes can time out, which makes the figures invalid.
+    const machines = ['--processes', '2', '--client', '--warmup', '5'];
+    const { runs } = await measure('machines', '--fault', 'loss-in,return', ...machines);
     expect(runs).toMatchObject([{ setup: { processes: 2, isThroughClient: true } }]);
     expect(runs[0]?.trials.at(-1)).toMatchObject({ fault: 'return', servesAfterMs: expect.any(Number) });
   });
