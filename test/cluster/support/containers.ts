@@ -11,9 +11,10 @@ import { homedir, tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { eventually } from './http-request.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
-const NEEDED = ['podman', 'runc', 'debootstrap'];
+const NEEDED = ['podman', 'runc', 'debootstrap', 'pgrep', 'pkill'];
 const BASE = 'localhost/base';
 
 /** Why there can be no containers here; undefined where there can. */
@@ -75,8 +76,17 @@ export class Containers {
 
   async remove(): Promise<void> {
     await this.podman('rm', '--all', '--force', '--time', '0');
-    // Each container's monitor may still be cleaning up.
-    rmSync(this.folder, { recursive: true, force: true, maxRetries: 10 });
+    await this.stopMonitors();
+    rmSync(this.folder, { recursive: true, force: true });
+  }
+
+  /**
+   * Each container and each `exec` has a monitor, which outlives it by up to five minutes. It then runs podman to clean
+   * up, and that creates files in the folder.
+   */
+  private async stopMonitors(): Promise<void> {
+    spawnSync('pkill', ['-KILL', '--full', `^[^ ]*conmon .* ${this.folder}/`]);
+    await eventually(async () => spawnSync('pgrep', ['--full', `${this.folder}/`]).status !== 0);
   }
 
   private async makeBase(): Promise<void> {
