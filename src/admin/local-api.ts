@@ -23,6 +23,7 @@ import type { Buckets } from '../features/buckets/buckets.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { mayBeDeleted } from '../replica/deleted-buckets.ts';
+import { countdown } from '../scheduling/countdown.ts';
 import type {
   AccessView,
   BucketsView,
@@ -262,6 +263,7 @@ export class LocalApi implements StoreApi {
   }
 
   async secureCluster(timeoutMs: number): Promise<void> {
+    const leftMs = countdown(this.deps.clock, timeoutMs);
     // A member may have been admitted just now.
     await this.membership.refresh(timeoutMs);
     const access = this.access();
@@ -274,7 +276,7 @@ export class LocalApi implements StoreApi {
       const detail = `these members would be locked out: ${access.waitsFor.join('; ')}. First ${advice}`;
       throw new StoreError('conflict', detail, { retryable: false });
     }
-    if (!access.closed) await this.membership.proposals.changeAccess({ kind: 'close' }, timeoutMs);
+    if (!access.closed) await this.membership.proposals.changeAccess({ kind: 'close' }, leftMs());
   }
 
   /**

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { ClusterConfig } from '../../src/config/cluster-config.ts';
-import type { Compaction, Logger, PeerAddress, Random, Store } from '../../src/contracts/ports.ts';
+import type { Compaction, Logger, PeerAddress, PeerSecurity, Random, Store } from '../../src/contracts/ports.ts';
 import { type NodeId, nodeId } from '../../src/core/ids.ts';
 import { createNode, type Node } from '../../src/node/node.ts';
 import type { OwnVersions } from '../../src/rpc/transport/handshake.ts';
@@ -62,6 +62,8 @@ export class InProcessCluster {
   readonly versions = new Map<string, OwnVersions>();
   /** The compactions of the nodes' stores, from their next start. Default: none. */
   readonly compactions = new Map<string, Compaction>();
+  /** Set if the nodes have a secret, from their next start. */
+  security: PeerSecurity | undefined;
   private readonly network: MemoryNetwork;
   private readonly disks = new Map<string, TestDisk>();
   private readonly running = new Map<string, Running>();
@@ -151,6 +153,7 @@ export class InProcessCluster {
       hash64,
       checksum32,
       tokenMacs,
+      security: this.security,
       onFatal: failed,
       retirementMs: this.retirementMs,
       protocol: this.versions.get(id)?.latest,

@@ -4,6 +4,7 @@ import type { ClusterState, Member, StagedChange } from '../../core/cluster/clus
 import { isSameChange, plannedOwnership, unknownNodeIn, withChanges } from '../../core/cluster/staged-changes.ts';
 import type { Epoch, MemberNumber, Partition } from '../../core/ids.ts';
 import type { Membership } from '../../membership/membership.ts';
+import { countdown } from '../../scheduling/countdown.ts';
 import type { ClusterChanges, PlanView, PlanWarning, TransfersView } from '../api.ts';
 import { isLongSilent, type SeenMembers } from '../seen-members.ts';
 import { changeWarnings, type PlannedCluster, planView, planWarnings } from './plan-view.ts';
@@ -31,7 +32,7 @@ export class LocalChanges implements ClusterChanges {
 
   async stage(change: StagedChange, timeoutMs: number): Promise<void> {
     const { membership } = this;
-    const leftMs = this.countdown(timeoutMs);
+    const leftMs = countdown(this.deps.clock, timeoutMs);
     // The meaning of the change depends on the members' states, and this node may be behind.
     await membership.refresh(timeoutMs);
     const field = unknownNodeIn(this.state, change);
@@ -51,7 +52,7 @@ export class LocalChanges implements ClusterChanges {
   async discard(timeoutMs: number, change?: StagedChange): Promise<void> {
     const { membership } = this;
     if (change === undefined) return membership.proposals.discard(timeoutMs);
-    const leftMs = this.countdown(timeoutMs);
+    const leftMs = countdown(this.deps.clock, timeoutMs);
     const find = (): StagedChange | undefined => this.state.staged.find((one) => isSameChange(change, one));
     if (find() === undefined) await membership.refresh(timeoutMs);
     await membership.proposals.discard(leftMs(), find() ?? change);
@@ -68,7 +69,7 @@ export class LocalChanges implements ClusterChanges {
 
   async apply(planned: Epoch, timeoutMs: number, acceptsQuorumLoss = false): Promise<void> {
     const { membership } = this;
-    const leftMs = this.countdown(timeoutMs);
+    const leftMs = countdown(this.deps.clock, timeoutMs);
     if (planned > this.state.epoch) await membership.refresh(timeoutMs);
     const { state } = this;
     const { epoch } = state;
@@ -112,13 +113,6 @@ export class LocalChanges implements ClusterChanges {
     void this.reports(state).then((reports) => {
       this.sizeOf = sizesIn(state, reports);
     });
-  }
-
-  /** Returns a function for the remaining time, because requests to other nodes take part of it. */
-  private countdown(timeoutMs: number): () => number {
-    const { clock } = this.deps;
-    const endMs = clock.monotonicMs() + timeoutMs;
-    return () => endMs - clock.monotonicMs();
   }
 
   private get state(): ClusterState {

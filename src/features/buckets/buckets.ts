@@ -12,6 +12,7 @@ import { quorumDefaults } from '../../core/cluster/cluster-state.ts';
 import { decodedObjectKey, keyOf, type NodeId, objectKey } from '../../core/ids.ts';
 import type { Membership } from '../../membership/membership.ts';
 import { checkNotDeleting, mayBeDeleted } from '../../replica/deleted-buckets.ts';
+import { countdown } from '../../scheduling/countdown.ts';
 import type { ListingDeps } from '../listings/key-search.ts';
 import { deleteBucket, deletionWaitsFor } from './delete-bucket.ts';
 import { type FirstKeyReply, firstKeys } from './first-keys.ts';
@@ -78,8 +79,7 @@ export class Buckets {
    */
   private async putLinearizable(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<void> {
     const { clock } = this.deps;
-    const deadlineMs = clock.monotonicMs() + timeoutMs;
-    const leftMs = (): number => Math.max(1, deadlineMs - clock.monotonicMs());
+    const leftMs = countdown(clock, timeoutMs);
     for (; this.converting.has(bucket); await sleep(clock, POLL_MS))
       if (leftMs() <= POLL_MS) throw conflictError(`${bucket} is being converted by another request`, true);
     const { state } = requireView(this.deps);

@@ -5,6 +5,7 @@ import { deletionOf, waitsFor } from '../../core/cluster/bucket-deletion.ts';
 import type { ClusterState } from '../../core/cluster/cluster-state.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { Membership } from '../../membership/membership.ts';
+import { countdown } from '../../scheduling/countdown.ts';
 import { firstKeys } from './first-keys.ts';
 
 const POLL_MS = 10;
@@ -25,8 +26,7 @@ export async function deleteBucket(
   timeoutMs: number,
 ): Promise<readonly NodeId[]> {
   const { self, clock, detector } = deps;
-  const deadlineMs = clock.monotonicMs() + timeoutMs;
-  const leftMs = (): number => Math.max(1, deadlineMs - clock.monotonicMs());
+  const leftMs = countdown(clock, timeoutMs);
   const isWorthWaiting = (nodes: readonly NodeId[]): boolean =>
     leftMs() > POLL_MS && nodes.some((id) => id === self || detector.isUp(id, clock.monotonicMs()));
   await membership.refresh(leftMs());
