@@ -133,6 +133,8 @@ export interface KeyState {
   readonly seen: Seen | undefined;
   readonly error: unknown;
   readonly read: () => Promise<void>;
+  /** Discards `seen`, which a write has made outdated. */
+  readonly forget: () => void;
 }
 
 /** An owner reports a write before the others have it, so an immediate read may miss it. */
@@ -175,7 +177,7 @@ export function useKey({ bucket, key }: Address): KeyState {
     const timer = setTimeout(read, Math.min(TIMER_MS_MAX, Math.max(SECOND_READ_MS, endMs - Date.now() + 200)));
     return () => clearTimeout(timer);
   }, [endMs, seen, read]);
-  return { seen, error, read };
+  return { seen, error, read, forget: () => setSeen(undefined) };
 }
 
 /** Contexts grow even if the value does not change. The later one would be correct, but would cause a render. */

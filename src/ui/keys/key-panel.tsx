@@ -40,7 +40,7 @@ function isUntouched({ seen: { versions }, draft, mine }: Work): boolean {
 
 export function KeyPanel({ address, changed }: KeyPanelProps): VNode {
   const { bucket, key } = address;
-  const { seen, error, read } = useKey(address);
+  const { seen, error, read, forget } = useKey(address);
   const isWritable = mayWrite(useSignal(rights), bucket, key);
   const [work, keep] = useUnsaved<Work>(JSON.stringify(address), isUntouched);
   const end = (): void => keep(undefined);
@@ -55,6 +55,7 @@ export function KeyPanel({ address, changed }: KeyPanelProps): VNode {
     const found = await change(address, replaced, draft, name);
     if (found === undefined) {
       end();
+      forget();
       return reread();
     }
     if (draft === undefined) {

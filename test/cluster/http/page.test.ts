@@ -60,12 +60,33 @@ describe.skipIf(!hasBrowser)('the page', () => {
     await button('Edit').waitFor();
     expect(await stored('carts/42')).toBe('milk, bread');
 
-    // The page deletes only what it shows, and shows the saved value once it has read it again.
-    await page.getByText('milk, bread').waitFor();
     await button('Delete').click();
     await button('Delete what you see').click();
     await page.getByText('This key does not exist.').waitFor();
     expect((await send(cluster.httpPort('n2'), '/v1/kv/carts/42')).status).toBe(404);
+  });
+
+  it('offers nothing for the replaced value while it waits to read the saved one', async () => {
+    await put('carts/slow', 'milk');
+    await open('keys?bucket=carts&key=slow');
+    await button('Edit').click();
+    await page.getByLabel('Value', { exact: true }).fill('bread');
+    let held: Promise<void> | undefined;
+    let release = () => {};
+    await page.route('**/v1/batch/carts*', async (route) => {
+      if (route.request().postDataJSON().items[0].op === 'put') held = new Promise((resolve) => (release = resolve));
+      else await held;
+      await route.continue();
+    });
+    await button('Save').click();
+    await button('Read again').waitFor();
+    const offered = await button('Delete').or(button('Edit')).count();
+    release();
+    await page.unrouteAll({ behavior: 'wait' });
+    expect(offered).toBe(0);
+    await button('Delete').click();
+    await button('Delete what you see').click();
+    await page.getByText('This key does not exist.').waitFor();
   });
 
   it.each([
