@@ -150,13 +150,16 @@ export function useKey({ bucket, key }: Address): KeyState {
   const [seen, setSeen] = useState<Seen | undefined>(undefined);
   const [error, setError] = useState<unknown>(undefined);
   const latestRead = useRef(0);
+  /** Results of reads up to this one are ignored. */
+  const outdatedRead = useRef(0);
   const read = useCallback(async () => {
     const readId = ++latestRead.current;
     const [found, failed] = await readKey(bucket, key).then(
       (found) => [found, undefined] as const,
       (error: unknown) => [undefined, error] as const,
     );
-    if (readId !== latestRead.current) return;
+    if (readId <= outdatedRead.current) return;
+    outdatedRead.current = readId;
     setError(failed);
     if (found !== undefined) setSeen((before) => (before && isUnchanged(before, found) ? before : found));
   }, [bucket, key]);
@@ -166,7 +169,7 @@ export function useKey({ bucket, key }: Address): KeyState {
     void follow({ bucket, key }, read, ended.signal);
     return () => {
       ended.abort();
-      latestRead.current++;
+      outdatedRead.current = latestRead.current;
     };
   }, [bucket, key, read]);
   const ends = seen?.versions.flatMap(({ expires }) => (expires === undefined ? [] : Date.parse(expires))) ?? [];
@@ -177,7 +180,11 @@ export function useKey({ bucket, key }: Address): KeyState {
     const timer = setTimeout(read, Math.min(TIMER_MS_MAX, Math.max(SECOND_READ_MS, endMs - Date.now() + 200)));
     return () => clearTimeout(timer);
   }, [endMs, seen, read]);
-  return { seen, error, read, forget: () => setSeen(undefined) };
+  const forget = (): void => {
+    outdatedRead.current = latestRead.current;
+    setSeen(undefined);
+  };
+  return { seen, error, read, forget };
 }
 
 /** Contexts grow even if the value does not change. The later one would be correct, but would cause a render. */

@@ -1,6 +1,6 @@
 /** The page that nodes serve to people, in a real browser, with real nodes behind it. */
 import type { Browser, Locator, Page } from 'playwright-core';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { hasBrowser, launchBrowser } from '../../support/browser.ts';
 import { eventually, headerOf, jsonOf, send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
@@ -87,6 +87,19 @@ describe.skipIf(!hasBrowser)('the page', () => {
     await button('Delete').click();
     await button('Delete what you see').click();
     await page.getByText('This key does not exist.').waitFor();
+  });
+
+  it('shows a value although each read ends only after the next one has begun', async () => {
+    await put('carts/overtaken', 'butter');
+    let releaseLast = () => {};
+    await page.route('**/v1/batch/carts*', async (route) => {
+      releaseLast();
+      await new Promise<void>((resolve) => (releaseLast = resolve));
+      await route.continue();
+    });
+    onTestFinished(() => page.unrouteAll({ behavior: 'ignoreErrors' }));
+    await open('keys?bucket=carts&key=overtaken');
+    await expect.poll(() => page.getByRole('region', { name: 'Key', exact: true }).textContent()).toContain('butter');
   });
 
   it.each([
