@@ -43,8 +43,7 @@ interface Properties extends Pick<ClusterState, 'epoch' | 'buckets'>, QuorumDefa
 /** `later` is trusted like a Raft snapshot. It is absent unless the peer has a later epoch. */
 const propertiesReply = z.object({
   isStarting: z.boolean(),
-  /** Legacy: absent from nodes of 0.8.0. */
-  voters: z.array(z.string()).optional(),
+  voters: z.array(z.string()),
   later: z
     .object({
       epoch: z.int().min(1).transform(epochOf),
@@ -267,7 +266,7 @@ export class PropertySync {
     }
     this.isInformed ||= !reply.isStarting;
     // Voters that have since been replaced may all have missed a change.
-    return reply.isStarting || String(reply.voters ?? voters) !== String(voters) ? 'uninformed' : 'informed';
+    return reply.isStarting || String(reply.voters) !== String(voters) ? 'uninformed' : 'informed';
   }
 
   private replyTo(body: ByteReader): Uint8Array {

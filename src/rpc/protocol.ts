@@ -6,8 +6,8 @@
  */
 
 /** Incremented with every release. Two nodes use the highest version that both support. */
-export const PROTOCOL_VERSION = 20;
+export const PROTOCOL_VERSION = 21;
 /** The lowest version that this release still supports, for rolling upgrades. */
-export const PROTOCOL_VERSION_MIN = 19;
+export const PROTOCOL_VERSION_MIN = 20;
 /** The first release with {@link PROTOCOL_VERSION_MIN}. Earlier ones must be upgraded to it first. */
-export const RELEASE_MIN = '0.8.0';
+export const RELEASE_MIN = '0.9.0';

@@ -20,7 +20,6 @@ import { requireClientView } from '../../coordinator/outdated-view.ts';
 import type { OwnerQueries } from '../../coordinator/queries/owner-queries.ts';
 import { addDots, type DotSet, EMPTY_DOTS, equalDotSets } from '../../core/causality/dot-set.ts';
 import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
-import { membersBefore } from '../../core/cluster/member-status.ts';
 import { keyOf, type Partition, partition as partitionAt } from '../../core/ids.ts';
 import { keyRange } from '../../core/key-range.ts';
 import { acceptedIn } from '../../core/reduction/linearizable.ts';
@@ -39,7 +38,7 @@ import {
   type QueriedPosition,
   type SnapshotSource,
 } from './change-queries.ts';
-import { type ChangeSignal, nameOfPartitionKey, PARTITION_KEY_NAMES_FROM } from './change-signal.ts';
+import { type ChangeSignal, nameOfPartitionKey } from './change-signal.ts';
 import { openFeedCursor, sealFeedCursor } from './feed-cursors.ts';
 
 /** `since` is `now`, `beginning` or a cursor. */
@@ -118,7 +117,7 @@ export class ChangeFeeds {
     const all = (position: FeedPosition): readonly FeedPosition[] =>
       Array.from({ length: partitionCount }, () => position);
     if (since === 'now') {
-      const { only } = this.scopeOf(request, view);
+      const { only } = this.scopeOf(request);
       const now = { kind: 'now' } as const;
       return this.stepOf(bucket, [], only === undefined ? all(now) : all(NOT_FOLLOWED).with(only, now));
     }
@@ -165,7 +164,7 @@ export class ChangeFeeds {
         woken = true;
       };
       const view = requireView(this.deps);
-      const scope = this.scopeOf(request, view);
+      const scope = this.scopeOf(request);
       const cancel = this.signal.next(scope.signalName, () => wake());
       try {
         const polled = await this.poll(scope, view, positions);
@@ -206,16 +205,15 @@ export class ChangeFeeds {
     return { events, positions, cursor: sealFeedCursor(bucket, clocks, this.deps.tokenMac(view)) };
   }
 
-  private scopeOf({ bucket, prefix, values = true }: FeedRequest, { state }: MembershipView): FeedScope {
+  private scopeOf({ bucket, prefix, values = true }: FeedRequest): FeedScope {
     const range = keyRange(bucket, { prefix });
     const partitionKey = sharedPartitionKey(range);
-    const isNamed = partitionKey !== undefined && membersBefore(state, PARTITION_KEY_NAMES_FROM).length === 0;
     return {
       bucket,
       range,
       listed: values ? 'values' : 'heads',
       only: partitionKey && this.deps.partitionOf(partitionKey),
-      signalName: isNamed ? nameOfPartitionKey(partitionKey) : bucket,
+      signalName: partitionKey === undefined ? bucket : nameOfPartitionKey(partitionKey),
     };
   }
 

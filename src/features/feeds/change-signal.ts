@@ -9,8 +9,6 @@ export const HAS_CHANGED = defineMethod('changed', 35);
 
 /** The name for changes of all keys within a partition key. Without the `/`, it would be that of a single key. */
 export const nameOfPartitionKey = (partitionKey: ObjectKey): string => `${partitionKey}/`;
-/** The first protocol version whose nodes report changes under such names. */
-export const PARTITION_KEY_NAMES_FROM = 20;
 
 /** Wakes listeners that wait for changes of a bucket, partition key or key. Without any, it costs one comparison. */
 export class ChangeSignal {

@@ -48,7 +48,6 @@ const FLAGS = [
  * ```
  * [u8 flags 0-7][u32 further flags][epoch][wall clock in ms][monotonic clock in ms][slowWritesMs][unheardMs][vitals]
  * ```
- * Legacy: release 0.8.0 ignores `unheardMs`, and sends the length of its pauses there, usually 0.
  *
  * All nodes send heartbeats when the metadata group's leader does. So a node wakes up once for those of all others, not
  * once for each, and its reply to the leader's Raft message goes into the same packet.

@@ -1,5 +1,4 @@
 import { expect, it, vi } from 'vitest';
-import { ChangeWatch } from '../../../src/features/feeds/change-signal.ts';
 import { LIST_CHANGES } from '../../../src/features/listings/changed-keys.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { put } from '../../support/requests.ts';
@@ -10,9 +9,8 @@ const ROOMS = ['b', 'c', 'd', 'e', 'f', 'g', 'h', 'i', 'j', 'k', 'l', 'm'];
 /** Far less than the time after which a feed polls without being woken. */
 const WOKEN_MS = 500;
 
-async function fiveNodes(isMixed = false) {
+async function fiveNodes() {
   const cluster = new InProcessCluster({ nodes: 5, partitions: PARTITIONS });
-  if (isMixed) cluster.versions.set('n5', { least: 19, latest: 19, release: '0.8.0' });
   await cluster.start();
   const { owners, partition } = cluster.node('n1').api.ringOf(bucket, 'a');
   const outsider = cluster.ids.find((id) => !owners.includes(id)) ?? '';
@@ -56,17 +54,6 @@ it('it is woken only by writes of its partition key', async () => {
   await write('a/sub/1');
   await cluster.pass(WOKEN_MS);
   for (const { events } of readers) expect(events).toEqual(['a/sub/1']);
-});
-
-it('it subscribes to the bucket while a member has the previous release', async () => {
-  const { cluster, write, follow } = await fiveNodes(true);
-  const watches = vi.spyOn(ChangeWatch.prototype, 'watch');
-  const { events } = follow('a/', 'now');
-  await cluster.pass(WOKEN_MS);
-  await write('a/1');
-  await cluster.pass(WOKEN_MS);
-  expect(events).toEqual(['a/1']);
-  expect(new Set(watches.mock.calls.map(([, name]) => name))).toEqual(new Set([bucket]));
 });
 
 it('it continues from a cursor of the whole bucket, and keeps the positions in other partitions', async () => {

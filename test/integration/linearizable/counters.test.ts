@@ -7,9 +7,8 @@ import { errorOf, get, incrementBy, put, remove, valuesOf } from '../../support/
 const add = (by: number, more: Partial<WriteRequest> = {}, bounds: object = { min: 0 }) =>
   put('k', '', { change: incrementBy(by, bounds), returnValue: true, ...more });
 
-async function start(prepare = (_: InProcessCluster): unknown => undefined) {
+async function start() {
   const cluster = new InProcessCluster({ nodes: 5, partitions: 1 });
-  prepare(cluster);
   await cluster.start();
   await cluster.settle(cluster.node('n1').api.putBucket('b', { conflict: 'refuse' }, 2000));
   await cluster.pass(400);
@@ -114,9 +113,4 @@ it('does not grow beyond the valueBytes of its bucket', async () => {
   await cluster.settle(cluster.node('n1').api.putBucket('b', { valueBytes: 2 }, 2000));
   for (const _ of cluster.ids) expect((await failure(add(1))).code).toBe('value-too-large');
   expect([await write(add(-1)), await write(add(-990)), await write(add(2))]).toEqual([['998'], ['8'], ['10']]);
-});
-
-it('is refused until all members are upgraded', async () => {
-  const { failure } = await start(({ versions }) => versions.set('n5', { least: 19, latest: 19, release: '0.8.0' }));
-  expect(await failure(add(1))).toMatchObject({ code: 'conflict', message: expect.stringContaining('upgrade n5') });
 });

@@ -5,7 +5,7 @@ import type { CurrentValue, Update, Updated } from '../../../core/key-change.ts'
 
 /** The input of a touch begins with 0, and that of Redis commands with 2 or 3. */
 const INCREMENT = 1;
-/** Legacy: 0.8.0 takes the input for Redis commands, and must fail to decode it. Can go with protocol 19. */
+/** Follows {@link INCREMENT} in the input. Released nodes send and expect it. */
 const NAME = 'counter';
 const DIGITS_MAX = String(Number.MIN_SAFE_INTEGER).length;
 const NO_REPLY = new Uint8Array(0);

@@ -159,7 +159,7 @@ export async function writeLinearizable(
 function changeOf(deps: LinearizableDeps, { bucket, key, change }: WriteRequest): LinearizableWrite['change'] {
   if (change.kind !== 'operate') return change.kind === 'touch' ? deps.touch : change;
   const valueBytesMax = deps.replicas.capacity.valueBytesOf(objectKey(bucket, key));
-  return incrementOf(deps.checksum32, valueBytesMax, requireView(deps), bucket, change);
+  return incrementOf(deps.checksum32, valueBytesMax, bucket, change);
 }
 
 /** The digest detects a reused key. A generated key is never reused, and most updates get their tag later. */
