@@ -2,6 +2,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { benchmarked } from '../../test/support/benchmarked.ts';
 import { ManualClock } from '../../test/support/manual-clock.ts';
 import { nodeId } from '../core/ids.ts';
 import { PendingCalls } from './pending-calls.ts';
@@ -44,7 +45,7 @@ describe('pending calls', () => {
     expect(calls.size).toBe(1);
   });
 
-  test('what has been answered goes with the next minor collection', () => {
+  test('are forgotten once they are answered', () => {
     setFlagsFromString('--expose-gc');
     const gc: (options?: { type: 'minor' }) => void = runInNewContext('gc');
     const calls = pendingCalls();
@@ -58,17 +59,12 @@ describe('pending calls', () => {
     };
     pass(100);
     const payloadBytes = 8000;
-    const survivors = (): number => {
-      gc();
-      const before = process.memoryUsage().heapUsed;
-      pass(2000);
-      gc({ type: 'minor' });
-      return (process.memoryUsage().heapUsed - before) / payloadBytes;
-    };
-    // While a major collection is in progress, which the other tests of this process may cause, a minor one frees
-    // nothing.
-    let fewest = survivors();
-    for (let tries = 1; fewest >= 500 && tries < 20; tries++) fewest = Math.min(fewest, survivors());
-    expect(fewest).toBeLessThan(500);
+    gc();
+    const before = process.memoryUsage().heapUsed;
+    pass(2000);
+    gc({ type: 'minor' });
+    const survivors = (process.memoryUsage().heapUsed - before) / payloadBytes;
+    benchmarked('payloads of 2,000 answered calls that survive a minor collection', survivors, 500);
+    expect([calls.take(A, id - 33), calls.take(A, id - 32)]).toEqual([undefined, expect.anything()]);
   });
 });

@@ -1,6 +1,6 @@
 /**
  * What programs do with their Redis clients: `node redis-clients.mjs PART PORT`. Ends with 3 if the package is not installed. These packages do not come
- * with Quorate: `.ci/run` installs them in a folder, `QUORATE_REDIS_CLIENTS`, and the test runs a copy of this file there.
+ * with Quorate: `.ci/install redis-clients` puts them into a folder, and the test runs a copy of this file there.
  */
 import assert from 'node:assert/strict';
 import { setTimeout as wait } from 'node:timers/promises';

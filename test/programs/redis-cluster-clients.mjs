@@ -1,6 +1,7 @@
 /**
- * Writes without a pause, as a client of a Redis Cluster: `node redis-cluster-clients.mjs PACKAGE PORT...`. Says `going` once all workers are served, and on
- * `stop` what became of its writes, as JSON. Ends with 3 if the package is not installed. No command is sent twice.
+ * Writes without a pause, as a client of a Redis Cluster: `node redis-cluster-clients.mjs PACKAGE PORT...`. Says `going` once all workers are served, and after
+ * `stop` and some more successful writes what became of them all, as JSON.
+ * Ends with 3 if the package is not installed. No command is sent twice.
  */
 import { createInterface } from 'node:readline/promises';
 
@@ -8,6 +9,8 @@ const [part, ...ports] = process.argv.slice(2);
 const WORKERS = 8;
 /** The first writes create the bucket, on nodes that have just started. That takes seconds on a busy machine. */
 const WARM_UP_SETS = 20;
+/** Successful rounds of each worker after `stop`: enough for keys of every node. */
+const LAST_ROUNDS = 20;
 const user = { username: `cluster-${process.pid}`, password: 'any' };
 
 const clients = {
@@ -51,7 +54,7 @@ const outcome = (command) =>
 async function work(worker, served) {
   const { id } = worker;
   let lastMs = performance.now();
-  while (!isOver) {
+  for (let left = LAST_ROUNDS; left > 0; ) {
     const isSet = await outcome(client.set(`s:${id}:${worker.sets}`, String(worker.sets)));
     if (isSet) worker.sets++;
     const isCounted = await outcome(client.incr(`c:${id}`));
@@ -64,9 +67,9 @@ async function work(worker, served) {
     const nowMs = performance.now();
     if (isGoing) worker.gapMs = Math.max(worker.gapMs, nowMs - lastMs);
     lastMs = nowMs;
+    if (isOver) left--;
     if (worker.sets >= WARM_UP_SETS) served();
   }
-  worker.gapMs = Math.max(worker.gapMs, performance.now() - lastMs);
 }
 
 const all = [];

@@ -6,7 +6,7 @@ import sys
 import threading
 import time
 
-sys.path.insert(0, os.path.join(os.environ.get("QUORATE_REDIS_CLIENTS", ""), "python"))
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "python"))
 try:
     import redis
     from redis.backoff import NoBackoff
@@ -19,6 +19,7 @@ if redis.VERSION < (5,):
     sys.exit(3)
 
 WARM_UP_SETS = 20
+LAST_ROUNDS = 20
 
 logging.disable()
 nodes = [ClusterNode("127.0.0.1", int(port)) for port in sys.argv[2:]]
@@ -39,7 +40,8 @@ def outcome(command, *args):
 
 def work(worker):
     last = None
-    while not over.is_set():
+    left = LAST_ROUNDS
+    while left > 0:
         is_set = outcome(client.set, "s:%d:%d" % (worker["id"], worker["sets"]), worker["sets"])
         worker["sets"] += 1 if is_set else 0
         is_counted = outcome(client.incr, "c:%d" % worker["id"])
@@ -57,7 +59,7 @@ def work(worker):
             served.wait()
             now = time.monotonic()
         last = now
-    worker["gapMs"] = max(worker["gapMs"], (time.monotonic() - last) * 1000)
+        left -= 1 if over.is_set() else 0
 
 
 threads = [threading.Thread(target=work, args=(worker,)) for worker in workers]

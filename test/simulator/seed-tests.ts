@@ -3,13 +3,15 @@
 import { randomInt } from 'node:crypto';
 import { afterAll, expect, it } from 'vitest';
 import { looksForNewCases } from '../support/times.ts';
+import { readPlan } from './planning/plan-file.ts';
 import { Pool } from './pool.ts';
 import { replayCommand } from './report.ts';
 import type { Job, Report } from './run-seed.ts';
+import { PLANS } from './scenarios/seeds.ts';
 
 /** Generous, since the machine may be busy. The pool limits the processor time of a run. */
 export const RUN_OPTIONS = { timeout: 1_200_000 };
-/** How many dense seeds `npm test` runs. A slow file continues after them. */
+/** How many dense seeds `npm test` runs. `special-seeds.test.ts` continues after them. */
 export const QUICK_SEEDS = 2;
 
 /** As with property tests (test/support/same-draw.ts): a change is not judged by the draw. */
@@ -45,4 +47,12 @@ export function testSeeds(pool: Pool, kind: keyof typeof KINDS, list: readonly n
     expect(report, replayCommand(report)).toMatchObject({ violations: [], wasRepeated: twice });
   });
   return reports;
+}
+
+export function testSavedPlans(pool: Pool, saved: readonly { name: string; file: string }[]): void {
+  it.each(saved)('$name ($file)', RUN_OPTIONS, async ({ file }) => {
+    const plan = readPlan(`${PLANS}/${file}`);
+    const report = await pool.run({ seed: plan.seed, plan, twice: looksForNewCases() });
+    expect(report, `npm run simulate -- --plan ${PLANS}/${file} --trace`).toMatchObject({ violations: [] });
+  });
 }

@@ -9,7 +9,7 @@ import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { type Browser, chromium } from 'playwright-core';
-import { eventually } from '../cluster/support/http-request.ts';
+import { eventually } from './eventually.ts';
 
 const chromiumPath = programPath('chromium');
 

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { afterAll, describe, expect, it } from 'vitest';
@@ -57,7 +57,7 @@ describe('the closing line', () => {
   it('is the last line of a run, after the summary', () => {
     const { stdout, status } = runTests('sound', ["it('a', () => {}); it.skip('b', () => {});"]);
     expect({ status, last: lastLine(stdout) }).toEqual({ status: 0, last: '1 passed, 0 failed, 1 skipped' });
-    expect(stdout).toMatch(/Tests +1 passed/);
+    expect(stdout).toMatch(/Tests +1 passed.*\nsuite \w*: \d+ s\n/s);
   });
 
   it('counts skipped tests as failed where skips are forbidden, except those that need vectors', () => {
@@ -87,15 +87,16 @@ describe('the closing line', () => {
 });
 
 describe('.ci/run', () => {
-  /** Runs it with installers that do nothing, and an `npm` that prints `output` and fails for these arguments. */
+  /** Runs a copy with an installer that does nothing, and an `npm` that prints `output` and fails for these arguments. */
   function ciRun(failing: string, output: string) {
     const bin = mkdtempSync(join(folder, 'bin-'));
     const stub = (name: string, script: string) =>
       writeFileSync(join(bin, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
-    for (const name of ['apt-get', 'git', 'micromamba', 'pip3']) stub(name, '');
+    cpSync(join(ROOT, '.ci/run'), join(bin, '.ci/run'));
+    stub('.ci/install', '');
     stub('npm', `printf '%b' "${output}"; [ "$*" != "${failing}" ]`);
     const env = { ...process.env, PATH: `${bin}${delimiter}${process.env.PATH ?? ''}` };
-    const { status, stdout } = spawnSync(join(ROOT, '.ci/run'), { encoding: 'utf8', env });
+    const { status, stdout } = spawnSync(join(bin, '.ci/run'), { encoding: 'utf8', env });
     return { status, last: lastLine(stdout) };
   }
 
@@ -111,7 +112,7 @@ describe('.ci/run', () => {
     ['there were no tests', 'nothing', '0 passed, 0 failed\\n'],
     ['the tests did not run to their end', 'nothing', 'all well\\n'],
     ['the checks fail', 'run check', '3 passed, 0 failed\\n'],
-    ['only the longer run fails', 'run test:rest', '3 passed, 0 failed\\n'],
+    ['only the longer run fails', 'run test:ci', '3 passed, 0 failed\\n'],
     ['the installation fails', 'ci', '3 passed, 0 failed\\n'],
   ])('fails when %s', (_, failing, output) => {
     expect(ciRun(failing, output).status).not.toBe(0);

@@ -29,14 +29,26 @@ const TOO_LONG = 3;
 const QUICK_MS_MAX = 5000;
 
 /**
- * Ends a run with its longest test files, any forbidden skips, and the line `N passed, N failed` (with `, N skipped` if
- * there are any), alone and without colours.
+ * Ends a run with the time and the slowest files of each suite, any forbidden skips, and the line `N passed, N failed`
+ * (with `, N skipped` if there are any), alone and without colours.
  */
 export class ClosingLine implements Reporter {
+  /** By the name of the suite: when its first file began, and when its latest one ended. */
+  private readonly spans = new Map<string, { readonly startMs: number; endMs: number }>();
+
   constructor(private readonly options: ClosingOptions = {}) {}
 
+  onTestModuleQueued({ project }: TestModule): void {
+    const nowMs = performance.now();
+    if (!this.spans.has(project.name)) this.spans.set(project.name, { startMs: nowMs, endMs: nowMs });
+  }
+
+  onTestModuleEnd({ project }: TestModule): void {
+    const span = this.spans.get(project.name);
+    if (span !== undefined) span.endMs = performance.now();
+  }
+
   onTestRunEnd(modules: readonly TestModule[], unhandledErrors: readonly SerializedError[]): void {
-    const files = modules.map((module) => ({ path: module.relativeModuleId, ms: module.diagnostic().duration }));
     const tests = modules.flatMap((module) => [...module.children.allTests()]);
     const forbidden = this.options.forbidsSkips ? tests.filter(isForbiddenSkip) : [];
     const own = Object.fromEntries(modules.map((module) => [module.relativeModuleId, tallyOf(module, forbidden)]));
@@ -44,12 +56,22 @@ export class ClosingLine implements Reporter {
     const tallies = Object.values(tallyFile === undefined ? own : mergeInto(tallyFile, own));
     const sum = (state: keyof Tally): number => tallies.reduce((total, tally) => total + tally[state], 0);
     const lines = [
-      ...(this.options.isQuick ? tooLong(files) : slowest(files)),
+      ...this.timeLines(modules),
       ...forbiddenSkipLines(forbidden),
       closingLine({ passed: sum('passed'), failed: sum('failed') + unhandledErrors.length, skipped: sum('skipped') }),
     ];
     if (forbidden.length > 0) process.exitCode = 1;
     process.stdout.write(`${lines.join('\n')}\n`);
+  }
+
+  private timeLines(modules: readonly TestModule[]): readonly string[] {
+    return [...this.spans].flatMap(([suite, { startMs, endMs }]) => {
+      const files = modules
+        .filter(({ project }) => project.name === suite)
+        .map((module) => ({ path: module.relativeModuleId, ms: module.diagnostic().duration }));
+      if (this.options.isQuick) return tooLong(files);
+      return [`suite ${suite}: ${Math.round((endMs - startMs) / 1000)} s`, ...slowest(files)];
+    });
   }
 }
 

@@ -4,6 +4,8 @@ declare module 'vitest' {
   export interface ProvidedContext {
     /** `all`: `npm run test:all`, or a part of it such as `npm test`. `long`: `npm run test:long`. */
     readonly run: Run;
+    /** Whether this is `npm run bench:limits`. */
+    readonly isBenchmark: boolean;
   }
 }
 
@@ -23,9 +25,4 @@ export function runs(long: number): number {
 /** How often a test does what only many tries prove. */
 export function times(counts: Readonly<Record<Run, number>>): number {
   return counts[inject('run')];
-}
-
-/** Cases that take too long to run after every change. */
-export function onlyInLongRun<Case>(cases: readonly Case[]): readonly Case[] {
-  return inject('run') === 'long' ? cases : [];
 }

@@ -357,9 +357,12 @@ it('QUIT ends the connection after the answers', async () => {
 });
 
 it('finishes what was read when the node stops', async () => {
+  let finishRead: (() => void) | undefined;
   class SlowStore extends MemoryStore {
     override async get(...request: Parameters<MemoryStore['get']>): ReturnType<MemoryStore['get']> {
-      await new Promise((resolve) => setTimeout(resolve, 50));
+      await new Promise<void>((resolve) => {
+        finishRead = resolve;
+      });
       return super.get(...request);
     }
   }
@@ -368,9 +371,12 @@ it('finishes what was read when the node stops', async () => {
   await idle.ask('PING');
   await busy.ask('PING');
   busy.socket.write(encoded('GET a'), 'latin1');
-  await new Promise((resolve) => setTimeout(resolve, 10));
-  await other.server.drain(5000);
-  expect([await busy.rest(), await idle.rest()]).toEqual([lines('$-1'), '']);
+  await expect.poll(() => finishRead).toBeDefined();
+  const drained = other.server.drain(60_000);
+  expect(await idle.rest()).toBe('');
+  finishRead?.();
+  await drained;
+  expect(await busy.rest()).toBe(lines('$-1'));
 });
 
 it('answers what it has read if the client only closes its sending side', async () => {

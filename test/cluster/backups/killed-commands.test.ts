@@ -16,8 +16,9 @@ import { systemClock } from '../../../src/system/system-clock.ts';
 import { freePorts } from '../../../src/testing/free-ports.ts';
 import { killedAt, Program } from '../../support/child-process.ts';
 import { quorate } from '../../support/command-line.ts';
+import { eventually } from '../../support/eventually.ts';
 import { TestLogger } from '../../support/storage.ts';
-import { eventually, send } from '../support/http-request.ts';
+import { send } from '../support/http-request.ts';
 
 const MAIN = 'src/main.js';
 /** More than one page of a dump. */

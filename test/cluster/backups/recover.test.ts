@@ -5,7 +5,8 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { eventually, send } from '../support/http-request.ts';
+import { eventually } from '../../support/eventually.ts';
+import { send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
 let cluster: RealCluster;

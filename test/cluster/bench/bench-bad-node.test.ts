@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, describe, expect, inject, it } from 'vitest';
+import { afterAll, describe, expect, it } from 'vitest';
 import { badNodeReport } from '../../../bench/bad-node/report.ts';
 import { Program } from '../../support/child-process.ts';
 
@@ -48,16 +48,14 @@ describe.runIf(process.platform === 'linux')('the benchmark of a bad node', () =
     expect(runs[0]?.trials.at(-1)).toMatchObject({ fault: 'return', servesAfterMs: expect.any(Number) });
   });
 
-  // Only the long run needs etcd.
-  if (inject('run') === 'long')
-    it.runIf(hasEtcd)('makes the leader of etcd bad, and then a follower', async () => {
-      const { runs, printed } = await measure('etcd', '--fault', 'slow-disk,stutter', '--etcd', 'etcd');
-      expect(runs.slice(1)).toMatchObject([
-        { setup: { role: 'leader' }, trials: [{ fault: 'stutter' }] },
-        { setup: { role: 'follower' }, trials: [{ fault: 'stutter' }] },
-      ]);
-      expect(printed).toContain('skipped slow-disk: etcd flushes without the C library');
-    });
+  it.runIf(hasEtcd)('makes the leader of etcd bad, and then a follower', async () => {
+    const { runs, printed } = await measure('etcd', '--fault', 'slow-disk,stutter', '--etcd', 'etcd');
+    expect(runs.slice(1)).toMatchObject([
+      { setup: { role: 'leader' }, trials: [{ fault: 'stutter' }] },
+      { setup: { role: 'follower' }, trials: [{ fault: 'stutter' }] },
+    ]);
+    expect(printed).toContain('skipped slow-disk: etcd flushes without the C library');
+  });
 
   it.each([
     [['--fault', 'freeze,fire'], 'not "fire"'],

@@ -10,8 +10,8 @@ import type { BenchReport, Section } from '../../../bench/report/bench-report.ts
 import { isBusy } from '../../../bench/report/method.ts';
 import { readReport } from '../../../bench/report/report-file.ts';
 import { Program } from '../../support/child-process.ts';
+import { eventually } from '../../support/eventually.ts';
 import { freePort } from '../../support/tcp-cluster.ts';
-import { eventually } from '../support/http-request.ts';
 import { sharedCluster } from '../support/shared-cluster.ts';
 
 const CLOSED = `127.0.0.1:${await freePort()}`;

@@ -2,8 +2,9 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
 import { quorate } from '../../support/command-line.ts';
+import { eventually } from '../../support/eventually.ts';
 import { TestClient } from '../../support/redis-server.ts';
-import { eventually, jsonOf, send } from '../support/http-request.ts';
+import { jsonOf, send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
 const REASON = /has not reached a majority of the metadata group since its start.*even with w=1/;

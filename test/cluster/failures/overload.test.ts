@@ -2,6 +2,7 @@
 import { Agent } from 'node:http';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { LocalCluster } from '../../../src/testing/local-cluster.ts';
+import { benchmarked } from '../../support/benchmarked.ts';
 import { type Answer, headerOf, jsonOf, send } from '../support/http-request.ts';
 
 const KEYS = 400;
@@ -10,7 +11,7 @@ const KEYS = 400;
  */
 const CLIENTS = 2000;
 /** A node at rest takes 100 MB. */
-const MEMORY_MAX = 600e6;
+const MEMORY_MB_MAX = 600;
 
 let cluster: LocalCluster;
 beforeAll(async () => {
@@ -19,7 +20,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.remove());
 
-it('is refused in part with 429, costs no memory, and leaves nothing behind', async () => {
+it('is refused in part with 429, and leaves nothing behind', async () => {
   const ports = cluster.ids.map((id) => cluster.httpPort(id));
   const [port = 0] = ports;
   const items = Array.from({ length: KEYS }, (_, i) => ({ op: 'put', key: `k${i}`, value: 'x'.repeat(100) }));
@@ -40,11 +41,13 @@ it('is refused in part with 429, costs no memory, and leaves nothing behind', as
     }
   };
   const clients = Promise.all(Array.from({ length: CLIENTS }, client));
+  let peakBytes = 0;
   while (!isEnough()) {
     for (const path of ['/healthz', '/v1/cluster']) expect((await send(port, path)).status).toBe(200);
     const metrics = (await send(port, '/metrics')).body.toString();
-    expect(Number(/^process_resident_memory_bytes (\S+)/m.exec(metrics)?.[1])).toBeLessThan(MEMORY_MAX);
+    peakBytes = Math.max(peakBytes, Number(/^process_resident_memory_bytes (\S+)/m.exec(metrics)?.[1]));
   }
+  benchmarked('memory of an overloaded node, in MB', peakBytes / 1e6, MEMORY_MB_MAX);
   await clients;
   agent.destroy();
   const refused = answers.get(429);

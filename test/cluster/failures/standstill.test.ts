@@ -1,6 +1,7 @@
 /** A node stands still. What clients sent it meanwhile, and gave up, must not undo what has followed. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { type Answer, eventually, jsonOf, type Sent, send } from '../support/http-request.ts';
+import { eventually } from '../../support/eventually.ts';
+import { type Answer, jsonOf, type Sent, send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
 const REQUEST_MS = 1000;

@@ -28,23 +28,24 @@ export class FaultRounds {
     private readonly findings: Findings,
   ) {}
 
-  /** Begins new rounds for `faultsMs`, and always at least one. */
-  async run(seed: number, faultsMs: number): Promise<FaultReport> {
+  /** Begins new rounds for `faultsMs`, and until the operations so far are enough. There is always one round. */
+  async run(seed: number, faultsMs: number, isEnough = (_: FaultReport['operations']) => true): Promise<FaultReport> {
     const { cluster, workloads, faults, findings } = this;
     const endMs = performance.now() + faultsMs;
+    const operations = () => Object.assign({}, ...workloads.map(({ figures }) => figures.operations));
     let agreementS = 0;
     for (let index = 0, isLast = false; !isLast; index++) {
       await this.round(index);
       const healedMs = performance.now();
       agreementS = Math.max(agreementS, await this.rest());
-      isLast = performance.now() >= endMs;
+      isLast = performance.now() >= endMs && isEnough(operations());
       for (const workload of workloads) await workload.judge(isLast, healedMs + AGREEMENT_MS);
     }
     for (const id of cluster.ids) this.noteErrors(id);
     const figures = workloads.map((workload) => workload.figures);
     return {
       seed,
-      operations: Object.assign({}, ...figures.map(({ operations }) => operations)),
+      operations: operations(),
       faults: Object.fromEntries([...faults.totals].sort()),
       keys: figures.reduce((sum, { keys }) => sum + keys, 0),
       agreementS,

@@ -9,24 +9,23 @@ import type { FaultKind } from './nemesis.ts';
 const SEED = 20;
 const KINDS: readonly FaultKind[] = ['kill in a split', 'split 2 from 3', 'cut what one hears', 'flap'];
 
-/** Enough of each for the run to mean something. */
-const ACKNOWLEDGED_MIN = 50;
-const LINEARIZABLE_MIN = 5;
+/** Enough of each for the run to mean something. A slow machine takes more rounds to get there. */
+const OPERATIONS_MIN = {
+  'put acknowledged': 50,
+  'blind put acknowledged': 50,
+  'delete acknowledged': 1,
+  'get answered': 50,
+  'agreed put acknowledged': 5,
+  'agreed get answered': 5,
+};
 
 it('five nodes lose nothing and agree again after links were cut between them', async () => {
-  const report = await runFaults({ seed: SEED, faultsMs: 0, kinds: KINDS, pace: 'brisk' });
-  process.stdout.write(`${JSON.stringify(report)}\n`);
-  const { operations, faults, violations, surprises } = report;
-  expect({ violations, mismatches: surprises }).toEqual({ violations: [], mismatches: [] });
-  expect(faults).toEqual(Object.fromEntries(KINDS.map((kind) => [kind, 1])));
-  const kinds = ['put', 'blind put'];
-  for (const kind of kinds) expect(operations[`${kind} acknowledged`], kind).toBeGreaterThan(ACKNOWLEDGED_MIN);
+  const { operations, faults, violations, surprises } = await runFaults({
+    ...{ seed: SEED, faultsMs: 0, kinds: KINDS, pace: 'brisk' },
+    isEnough: (counts) => Object.entries(OPERATIONS_MIN).every(([kind, least]) => (counts[kind] ?? 0) >= least),
+  });
+  expect({ violations, surprises }).toEqual({ violations: [], surprises: [] });
+  expect(Object.keys(faults)).toEqual(KINDS.toSorted());
   // Otherwise no fault has hit a write.
-  const hit = kinds.flatMap((kind) => [operations[`${kind} unknown`] ?? 0, operations[`${kind} refused`] ?? 0]);
-  expect(Math.max(...hit)).toBeGreaterThan(0);
-  expect(operations['delete acknowledged']).toBeGreaterThan(0);
-  expect(operations['get answered']).toBeGreaterThan(ACKNOWLEDGED_MIN);
-  // Their time-outs are short, and most requests fail where the machine has other work.
-  for (const kind of ['put acknowledged', 'get answered'])
-    expect(operations[`agreed ${kind}`], kind).toBeGreaterThan(LINEARIZABLE_MIN);
+  expect(Object.keys(operations)).toContainEqual(expect.stringMatching(/^(blind )?put (unknown|refused)$/));
 });

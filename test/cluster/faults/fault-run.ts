@@ -12,8 +12,9 @@ import { isDeepStrictEqual, parseArgs } from 'node:util';
 import { recorded } from '../../../bench/report/long-runs.ts';
 import { newSecret } from '../../../src/system/cluster-secret.ts';
 import { Dice } from '../../simulator/world/chance.ts';
+import { eventually } from '../../support/eventually.ts';
 import { releasedProgram } from '../../support/releases.ts';
-import { eventually, jsonOf, send } from '../support/http-request.ts';
+import { jsonOf, send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 import { type FaultReport, Findings, outcomeOf, summary } from './fault-report.ts';
 import { FaultRounds, type Faults, keepLogs } from './fault-rounds.ts';
@@ -37,6 +38,8 @@ export interface FaultRunOptions {
   readonly seed: number;
   /** Rounds of faults begin for so long; the first one always does. */
   readonly faultsMs: number;
+  /** Further rounds begin until this holds. */
+  readonly isEnough?: (operations: FaultReport['operations']) => boolean;
   /** Of a round. Left out: every kind. */
   readonly kinds?: readonly FaultKind[];
   /** Left out: `steady`, or `calm` if there are only linearizable keys. */
@@ -91,7 +94,7 @@ async function runRounds(cluster: RealCluster, options: FaultRunOptions, finding
     totals: nemesis.totals,
     round: (index) => (index === 0 && released !== undefined ? nemesis.upgrade(released) : nemesis.round(kinds)),
   };
-  return new FaultRounds(cluster, workloads, faults, findings).run(seed, faultsMs);
+  return new FaultRounds(cluster, workloads, faults, findings).run(seed, faultsMs, options.isEnough);
 }
 
 async function main(): Promise<void> {

@@ -1,7 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Dice } from '../../simulator/world/chance.ts';
-import { eventually, send } from '../support/http-request.ts';
+import { eventually } from '../../support/eventually.ts';
+import { send } from '../support/http-request.ts';
 import type { RealCluster } from '../support/real-cluster.ts';
 import { checkLinearizableKey } from './check-linearizable-key.ts';
 import type { Findings, Workload } from './fault-report.ts';

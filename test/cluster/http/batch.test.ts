@@ -4,7 +4,9 @@ import { createInterface } from 'node:readline';
 import { pack, unpack } from 'msgpackr';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
-import { eventually, jsonOf, send } from '../support/http-request.ts';
+import { benchmarked } from '../../support/benchmarked.ts';
+import { eventually } from '../../support/eventually.ts';
+import { jsonOf, send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
 let cluster: RealCluster;
@@ -99,7 +101,7 @@ async function residentBytes(node: string): Promise<number> {
   return Number(/^process_resident_memory_bytes (\S+)$/m.exec(metrics)?.[1]);
 }
 
-it('100,000 lines are answered in order while they arrive, in memory that does not grow with them', async () => {
+it('100,000 lines are answered in order while they arrive', async () => {
   const lines = 100_000;
   const value = 'v'.repeat(1000);
   const { outgoing, answered } = stream('n1', '?w=1&timeout=60s');
@@ -132,7 +134,7 @@ it('100,000 lines are answered in order while they arrive, in memory that does n
   await sent;
   expect(wrong).toEqual([]);
   expect(count).toBe(lines);
-  expect(most - early).toBeLessThan(100 * 1024 * 1024);
+  benchmarked('growth of memory during a batch of 100,000 lines, in MiB', (most - early) / 2 ** 20, 100);
 });
 
 it('while a node dies every item is answered, and what was acknowledged is there', async () => {

@@ -5,7 +5,8 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { newSecret } from '../../../src/system/cluster-secret.ts';
 import { quorate } from '../../support/command-line.ts';
-import { eventually, jsonOf, send } from '../support/http-request.ts';
+import { eventually } from '../../support/eventually.ts';
+import { jsonOf, send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
 /** Without a limit, the writes would take the processor time that the restarts need. */

@@ -1,12 +1,12 @@
 /** Writes that hold their conditions, on real processes that are killed, and cut off from each other. */
 import { join } from 'node:path';
-import { setTimeout as wait } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ClientError } from '../../../src/client/client-error.ts';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
 import { quorate } from '../../support/command-line.ts';
+import { eventually } from '../../support/eventually.ts';
 import { times } from '../../support/times.ts';
-import { eventually, headerOf, jsonOf, type Sent, send } from '../support/http-request.ts';
+import { headerOf, jsonOf, type Sent, send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
 const NAMES = times({ all: 300, long: 1000 });
@@ -17,6 +17,19 @@ const clientAt = (first: number): QuorateClient => {
   const { ids } = cluster;
   return new QuorateClient(ids.map((_, i) => cluster.url(ids[(first + i) % ids.length] ?? 'n1')));
 };
+
+/** Repeats a request while it fails with an expected error. */
+async function despite<T>(isExpected: (error: ClientError) => boolean, request: () => Promise<T>): Promise<T> {
+  const attempt = async () => {
+    try {
+      return { result: await request() };
+    } catch (error) {
+      if (error instanceof ClientError && isExpected(error)) return undefined;
+      throw error;
+    }
+  };
+  return (await eventually(attempt, { what: `${request} succeeds` })).result;
+}
 
 beforeAll(async () => {
   cluster = await RealCluster.create({ isProxied: true, timeouts: { request: '3s' } });
@@ -81,19 +94,21 @@ describe('the client', () => {
 });
 
 describe('names that eight clients claim while nodes are killed and cut off', () => {
+  let claims = 0;
+  const allClaims = CLIENTS * NAMES;
+
   it('have one owner each, who was told so', async () => {
     const owners = new Map<string, string[]>();
-    let left = CLIENTS;
     const claim = async (index: number): Promise<void> => {
       const client = clientAt(index);
       for (let i = 0; i < NAMES; i++) {
         const name = `name-${(i + index * 7) % NAMES}`;
         if (await created(client, name, `client ${index}`))
           owners.set(name, [...(owners.get(name) ?? []), `client ${index}`]);
+        claims++;
       }
-      left--;
     };
-    const troubled = trouble(() => left === 0);
+    const troubled = trouble();
     await Promise.all(Array.from({ length: CLIENTS }, (_, index) => claim(index)));
     await troubled;
     expect(owners.size).toBe(NAMES);
@@ -106,28 +121,33 @@ describe('names that eight clients claim while nodes are killed and cut off', ()
 
   /** Asks until it is known, under one name: so the claim counts once. */
   async function created(client: QuorateClient, name: string, owner: string): Promise<boolean> {
-    for (;;) {
-      try {
-        return (await client.create('names', name, owner, { idempotencyKey: `${owner} ${name}` })) !== undefined;
-      } catch (error) {
-        if (!(error instanceof ClientError)) throw error;
-        await wait(50);
-      }
-    }
+    const create = () => client.create('names', name, owner, { idempotencyKey: `${owner} ${name}` });
+    return (await despite(() => true, create)) !== undefined;
   }
 
-  async function trouble(isOver: () => boolean): Promise<void> {
-    for (let round = 0; !isOver(); round++) {
+  function moreClaims(): Promise<boolean> {
+    const wanted = Math.min(allClaims, claims + NAMES / 2);
+    return eventually(async () => claims >= wanted, { what: `${wanted} claims are decided` });
+  }
+
+  async function isSuspected(id: string, by: string): Promise<boolean> {
+    const { members } = await new QuorateClient([cluster.url(by)]).cluster();
+    return members.some((member) => member.id === id && member.seenAs !== 'up');
+  }
+
+  async function trouble(): Promise<void> {
+    for (let round = 0; claims < allClaims; round++) {
       const id = cluster.ids[round % cluster.ids.length] ?? 'n1';
       const others = cluster.ids.filter((other) => other !== id);
-      await wait(500);
+      await moreClaims();
       if (round % 2 === 0) {
         await cluster.kill([id]);
-        await wait(300);
+        await moreClaims();
         await cluster.start([id]);
       } else {
         cluster.network.cut([id], others, 'lost');
-        await wait(1500);
+        await eventually(() => isSuspected(id, others[0] ?? ''));
+        await moreClaims();
         cluster.network.heal();
         await eventually(async () => (await send(cluster.httpPort(id), '/readyz')).status === 200);
       }
@@ -142,16 +162,7 @@ describe('copies of what was agreed on', () => {
     return read.kind === 'value' ? read.text() : read.kind;
   };
   /** A node that has just caught up has no vote for some seconds. */
-  const patiently = async <T>(ask: () => Promise<T>): Promise<T> => {
-    for (;;) {
-      try {
-        return await ask();
-      } catch (error) {
-        if (!(error instanceof ClientError && error.code === 'quorum-impossible')) throw error;
-        await wait(50);
-      }
-    }
-  };
+  const patiently = <T>(ask: () => Promise<T>) => despite(({ code }) => code === 'quorum-impossible', ask);
   /** Until no node has anything to catch up on. */
   const allVote = async () => {
     for (const id of cluster.ids)

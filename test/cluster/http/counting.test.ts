@@ -3,6 +3,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
 import { Dice } from '../../simulator/world/chance.ts';
+import { eventually } from '../../support/eventually.ts';
 import { times } from '../../support/times.ts';
 import { agreement } from '../faults/agreement.ts';
 import { type FaultKind, Nemesis, PACES } from '../faults/nemesis.ts';
@@ -24,7 +25,7 @@ async function countSurely(client: QuorateClient, idempotencyKey: string): Promi
       () => false,
     );
   };
-  while (!(await increment())) await wait(50);
+  await eventually(increment, { what: `the increment "${idempotencyKey}" is acknowledged` });
 }
 
 /** Sends an increment once, without a name. */

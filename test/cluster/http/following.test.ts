@@ -1,7 +1,7 @@
 /** Programs that follow a bucket while the node that serves them stops, stands still or is killed. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
-import { eventually } from '../support/http-request.ts';
+import { eventually } from '../../support/eventually.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
 let cluster: RealCluster;

@@ -6,7 +6,8 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
 import { FEED_HEAD_BYTES_MAX } from '../../../src/http/http-limits.ts';
 import { freePorts } from '../../../src/testing/free-ports.ts';
-import { eventually, send } from '../support/http-request.ts';
+import { eventually } from '../../support/eventually.ts';
+import { send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
 const hasNginx = spawnSync('nginx', ['-v']).status === 0;

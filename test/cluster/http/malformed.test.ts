@@ -9,7 +9,8 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { nodeId } from '../../../src/core/ids.ts';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '../../../src/rpc/protocol.ts';
 import { encodeHello, NO_CLUSTER, RUN_ID_BYTES } from '../../../src/rpc/transport/handshake.ts';
-import { eventually, RawConnection, send } from '../support/http-request.ts';
+import { eventually } from '../../support/eventually.ts';
+import { RawConnection, send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
 let cluster: RealCluster;
@@ -128,8 +129,8 @@ describe('half a body is never a value', () => {
     const ended = open().write(head, part);
     ended.socket.end();
     await ended.closed;
-    const reset = open().write(head, part);
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    const reset = open().write(head.replace('Host: a', 'Host: a\r\nExpect: 100-continue') + part);
+    await reset.until(/100 Continue/);
     reset.socket.resetAndDestroy();
     expect((await readBack('half')).status).toBe(404);
   });

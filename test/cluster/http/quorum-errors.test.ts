@@ -3,7 +3,8 @@
  * processes.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { type Answer, eventually, headerOf, jsonOf, type Sent, send } from '../support/http-request.ts';
+import { eventually } from '../../support/eventually.ts';
+import { type Answer, headerOf, jsonOf, type Sent, send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
 let cluster: RealCluster;

@@ -1,7 +1,8 @@
 /** A leader that is drained and stopped: the others have a leader all the time. */
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { quorate } from '../../support/command-line.ts';
-import { eventually, jsonOf, send } from '../support/http-request.ts';
+import { eventually } from '../../support/eventually.ts';
+import { jsonOf, send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
 let cluster: RealCluster;

@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts } from '../../../src/testing/free-ports.ts';
 import type { Program } from '../../support/child-process.ts';
-import { eventually, jsonOf, type Sent, send } from '../support/http-request.ts';
+import { eventually } from '../../support/eventually.ts';
+import { jsonOf, type Sent, send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
 let cluster: RealCluster;

@@ -4,8 +4,9 @@
 import { Agent } from 'node:http';
 import { setTimeout as wait } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { eventually } from '../../support/eventually.ts';
 import { times } from '../../support/times.ts';
-import { type Answer, eventually, RawConnection, type Sent, send } from '../support/http-request.ts';
+import { type Answer, RawConnection, type Sent, send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
 /** Between two writes of one client: some are under way at any moment, and the nodes still have time to start. */
@@ -109,9 +110,9 @@ describe('kill -9', () => {
 
 describe('SIGTERM', () => {
   it('answers what is under way, serves on for a moment, takes nothing new then, and ends with 0', async () => {
-    const head = 'PUT /v1/kv/b/draining?w=2 HTTP/1.1\r\nHost: a\r\nContent-Length: 10\r\n\r\n';
+    const head = 'PUT /v1/kv/b/draining?w=2 HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nContent-Length: 10\r\n\r\n';
     const underWay = new RawConnection(cluster.httpPort('n1')).write(head, 'first');
-    await new Promise((resolve) => setTimeout(resolve, 100));
+    await underWay.until(/100 Continue/);
     const node = cluster.process('n1');
     node.child.kill('SIGTERM');
     await cluster.says(node, /n1: stopping \(SIGTERM\)/);
@@ -124,7 +125,7 @@ describe('SIGTERM', () => {
       );
     await eventually(refused);
     underWay.write('-last');
-    expect(await underWay.whole()).toMatch(/^HTTP\/1\.1 204 /);
+    expect(await underWay.whole()).toMatch(/^HTTP\/1\.1 204 /m);
     const { code, stderr } = await cluster.end(node);
     expect({ code, stderr }).toMatchObject({ code: 0, stderr: expect.not.stringContaining('"level":"error"') });
     expect((await ask('n2', '/v1/kv/b/draining?r=2')).body.toString()).toBe('first-last');

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { newSecret } from '../../../src/system/cluster-secret.ts';
 import { quorate } from '../../support/command-line.ts';
-import { eventually } from '../support/http-request.ts';
+import { eventually } from '../../support/eventually.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
 const [old, next] = [newSecret(), newSecret()];

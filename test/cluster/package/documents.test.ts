@@ -26,9 +26,7 @@ const pages = documents()
   .sort((a, b) => Number(a.path === KILLS) - Number(b.path === KILLS));
 
 const FOLLOWS = `node node_modules/quorate/docs/examples/live.mjs > live.log &
-sleep 2
-npx quorate put news today/1 'It rains'
-until grep rains live.log; do sleep 1; done
+until grep -m 1 rains live.log; do npx quorate put news today/1 'It rains'; done
 kill $!`;
 
 /**

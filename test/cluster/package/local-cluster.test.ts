@@ -12,7 +12,8 @@ import { memoryTarget } from '../../../bench/command/memory-target.ts';
 import { machine } from '../../../bench/report/machine.ts';
 import { LocalCluster } from '../../../src/testing/local-cluster.ts';
 import { Program } from '../../support/child-process.ts';
-import { eventually, send } from '../support/http-request.ts';
+import { eventually } from '../../support/eventually.ts';
+import { send } from '../support/http-request.ts';
 
 /** Of what a test starts. */
 let folder: string;

@@ -7,7 +7,8 @@ import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { eventually, RawConnection, send } from '../support/http-request.ts';
+import { eventually } from '../../support/eventually.ts';
+import { RawConnection, send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 import { RealMachines } from '../support/real-machines.ts';
 

@@ -5,8 +5,9 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
 import type { Program } from '../../support/child-process.ts';
 import { quorate } from '../../support/command-line.ts';
+import { eventually } from '../../support/eventually.ts';
 import { TestClient } from '../../support/redis-server.ts';
-import { eventually, RawConnection, send } from '../support/http-request.ts';
+import { RawConnection, send } from '../support/http-request.ts';
 import { MACHINES, RealMachines, Writers } from '../support/real-machines.ts';
 
 const WRITERS = 4;

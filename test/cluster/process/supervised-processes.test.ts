@@ -6,7 +6,8 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
 import type { Program } from '../../support/child-process.ts';
 import { quorate } from '../../support/command-line.ts';
-import { eventually, RawConnection } from '../support/http-request.ts';
+import { eventually } from '../../support/eventually.ts';
+import { RawConnection } from '../support/http-request.ts';
 import { MACHINES, RealMachines } from '../support/real-machines.ts';
 
 let machines: RealMachines;

@@ -1,7 +1,8 @@
 /** `quorate start` without a node: every node of the file, as a user has it. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Program } from '../../support/child-process.ts';
-import { eventually, send } from '../support/http-request.ts';
+import { eventually } from '../../support/eventually.ts';
+import { send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
 let cluster: RealCluster;

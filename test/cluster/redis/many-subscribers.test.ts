@@ -1,8 +1,9 @@
-/** Subscribers on three nodes get every message in order, with bounded memory, while one of them reads nothing. */
+/** Subscribers on three nodes get every message in order, while one of them reads nothing. */
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
+import { benchmarked } from '../../support/benchmarked.ts';
 import { encoded, TestClient } from '../../support/redis-server.ts';
 import { times } from '../../support/times.ts';
 import { RealCluster } from '../support/real-cluster.ts';
@@ -10,7 +11,7 @@ import { RealCluster } from '../support/real-cluster.ts';
 const SUBSCRIBERS = times({ all: 100, long: 1000 });
 const SECONDS = times({ all: 5, long: 600 });
 const PER_SECOND = 100;
-const GROWTH_BYTES_MAX = 64 * 2 ** 20;
+const GROWTH_MIB_MAX = 64;
 
 const textOf = (index: number): string => `${index}`.padStart(200, '0');
 const frameOf = (index: number): Buffer => Buffer.from(encoded(['message', 'news', textOf(index)]));
@@ -55,12 +56,8 @@ it(`${SUBSCRIBERS} subscribers get ${PER_SECOND} messages a second for ${SECONDS
     publisher.socket.write(encoded(['PUBLISH', 'news', textOf(index)]));
     if (index % ((SECONDS * PER_SECOND) / 10) === 0) samples.push(residentBytes());
   }
-  const sentMs = performance.now();
   await expect.poll(() => readers.filter(({ bytes, isRight }) => !isRight || bytes < all.length).length).toBe(0);
   const [, warm = [], ...later] = await Promise.all(samples);
   const growth = Math.max(...later.flatMap((sample) => sample.map((bytes, node) => bytes - (warm[node] ?? 0))));
-  const megabytes = (bytes: number): number => Math.round(bytes / 2 ** 20);
-  const lagMs = Math.round(performance.now() - sentMs);
-  console.info(`last message after ${lagMs} ms; MiB: ${warm.map(megabytes)}, then up to ${megabytes(growth)} more`);
-  expect(growth).toBeLessThan(GROWTH_BYTES_MAX);
+  benchmarked('growth of memory beside a subscriber that reads nothing, in MiB', growth / 2 ** 20, GROWTH_MIB_MAX);
 }, 900_000);

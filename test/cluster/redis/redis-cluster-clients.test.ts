@@ -2,8 +2,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline/promises';
-import { setTimeout as wait } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { benchmarked } from '../../support/benchmarked.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 import { besideItsPackages, MISSING, PYTHON } from './redis-packages.ts';
 
@@ -37,9 +37,8 @@ async function killedUnder(program: ChildProcess, victim: string): Promise<Repor
   if (stdin === null || stdout === null) throw new Error('the program has no input or output');
   const lines = createInterface({ input: stdout })[Symbol.asyncIterator]();
   if ((await lines.next()).value !== 'going') return undefined;
-  await wait(500);
   await cluster.kill([victim]);
-  await wait(2 * GAP_MS_MAX);
+  // The program reports only after each of its workers has been served again.
   stdin.write('stop\n');
   return JSON.parse((await lines.next()).value);
 }
@@ -61,10 +60,11 @@ describe.each([
     }
     await cluster.start([victim]);
     expect(report?.lost).toBe(0);
-    for (const { value, counted, unknown, gapMs } of report?.workers ?? []) {
+    for (const { value, counted, unknown } of report?.workers ?? []) {
       expect(value).toBeGreaterThanOrEqual(counted);
       expect(value).toBeLessThanOrEqual(counted + unknown);
-      expect(gapMs).toBeLessThan(GAP_MS_MAX);
     }
+    const gapsMs = report?.workers.map(({ gapMs }) => gapMs) ?? [];
+    benchmarked(`longest gap of ${part} after a kill, in ms`, Math.max(...gapsMs), GAP_MS_MAX);
   });
 });

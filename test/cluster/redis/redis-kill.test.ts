@@ -2,11 +2,11 @@
  * Commands of Redis clients while the node that they talk to is killed: what was acknowledged is neither lost nor done
  * twice.
  */
-import { setTimeout as wait } from 'node:timers/promises';
 import { createClient } from '@redis/client';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { checkLinearizable, describeViolation } from '../../simulator/linearizability/check-linearizable.ts';
 import { type Model, type Operation, partitionBy } from '../../simulator/linearizability/model.ts';
+import { eventually } from '../../support/eventually.ts';
 import { times } from '../../support/times.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
@@ -14,7 +14,7 @@ const CLIENTS = 6;
 const KEYS = 12;
 const KILLS = times({ all: 3, long: 20 });
 /** Before each kill, and while the node is down. */
-const REPLIES_MIN = 50;
+const REPLIES_MIN = 500;
 
 /** Between two values that are set: fewer increments follow one. */
 const VALUES_APART = 10_000;
@@ -76,18 +76,26 @@ afterAll(() => cluster.remove());
 
 /** A client that knows several addresses, and never sends a command twice. */
 async function connected(bucket: string, first: number): Promise<ReturnType<typeof createClient>> {
-  for (let next = first; ; next++) {
-    const port = cluster.httpPort(cluster.ids[next % cluster.ids.length] ?? 'n1');
-    const socket = { reconnectStrategy: false, connectTimeout: 1000 } as const;
-    const client = createClient({ url: `redis://${bucket}:any@127.0.0.1:${port}`, disableOfflineQueue: true, socket });
-    client.on('error', () => {});
-    try {
-      await client.connect();
-      return client as ReturnType<typeof createClient>;
-    } catch {
-      await wait(20);
-    }
-  }
+  let next = first;
+  return eventually(
+    async () => {
+      const port = cluster.httpPort(cluster.ids[next++ % cluster.ids.length] ?? 'n1');
+      const socket = { reconnectStrategy: false, connectTimeout: 1000 } as const;
+      const client = createClient({
+        url: `redis://${bucket}:any@127.0.0.1:${port}`,
+        disableOfflineQueue: true,
+        socket,
+      });
+      client.on('error', () => {});
+      try {
+        await client.connect();
+        return client as ReturnType<typeof createClient>;
+      } catch {
+        return undefined;
+      }
+    },
+    { what: 'a node accepts a Redis client' },
+  );
 }
 
 it('are linearizable through kill -9', { timeout: 600_000 }, async () => {
@@ -123,10 +131,8 @@ it('are linearizable through kill -9', { timeout: 600_000 }, async () => {
   }
 
   const replies = (): number => history.filter(({ returned }) => returned !== undefined).length;
-  /** On a busy machine, creating the bucket alone can take longer than the pause. */
   async function serve(): Promise<void> {
     const wanted = replies() + REPLIES_MIN;
-    await wait(700);
     await expect.poll(replies).toBeGreaterThanOrEqual(wanted);
   }
 

@@ -1,4 +1,4 @@
-import { cpSync } from 'node:fs';
+import { cpSync, existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -8,12 +8,13 @@ export const MISSING = 3;
 export const PYTHON = '/usr/bin/python3';
 
 const programs = fileURLToPath(new URL('../../programs/', import.meta.url));
+/** Filled by `.ci/install redis-clients`. */
+const folder = fileURLToPath(new URL('../../../.cache/redis-clients/', import.meta.url));
 
 /** Returns where the program of `test/programs` can run. Node looks for packages from where a program is. */
 export function besideItsPackages(script: string): string {
   const file = join(programs, script);
-  const folder = process.env.QUORATE_REDIS_CLIENTS;
-  if (folder === undefined) return file;
+  if (!existsSync(folder)) return file;
   cpSync(file, join(folder, script));
   return join(folder, script);
 }

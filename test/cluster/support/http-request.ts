@@ -110,12 +110,3 @@ export class RawConnection {
     this.watchers.clear();
   }
 }
-
-/** Tries again until `look` gives a value, or says that it is so; the test's own time limit ends it. */
-export async function eventually<T>(look: () => Promise<T | false | undefined>): Promise<T> {
-  for (;;) {
-    const value = await look();
-    if (value !== undefined && value !== false) return value;
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
-}

@@ -4,8 +4,9 @@ import { join } from 'node:path';
 import { clusterSecret } from '../../../src/system/cluster-secret.ts';
 import { freePorts } from '../../../src/testing/free-ports.ts';
 import { type Finished, Program } from '../../support/child-process.ts';
+import { eventually } from '../../support/eventually.ts';
 import { ProxiedNetwork } from '../faults/link-proxy.ts';
-import { eventually, jsonOf, send } from './http-request.ts';
+import { jsonOf, send } from './http-request.ts';
 
 /** The program that users run. */
 const MAIN = 'src/main.js';
@@ -149,8 +150,11 @@ export class RealCluster {
     const launched = (id: string) => this.launch(id, this.fileOf(id), main);
     await Promise.all(ids.map((id) => this.says(launched(id), new RegExp(`^ready ${id} `, 'm'))));
     const running = this.ids.filter((id) => this.livesOf(id).at(-1)?.isRunning === true);
-    const settled = Promise.all(running.map((from) => eventually(() => this.seesAll(from, running))));
-    await inTime(settled, () => `${running} do not see each other`, this.patienceMs);
+    for (const from of running)
+      await eventually(() => this.seesAll(from, running), {
+        what: `${from} sees ${running}`,
+        withinMs: this.patienceMs,
+      });
   }
 
   /**

@@ -4,7 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePorts } from '../../../src/testing/free-ports.ts';
 import { Program } from '../../support/child-process.ts';
-import { eventually, send } from './http-request.ts';
+import { eventually } from '../../support/eventually.ts';
+import { send } from './http-request.ts';
 
 const MAIN = 'src/main.js';
 export const MACHINES = ['a', 'b', 'c'] as const;

@@ -1,8 +1,9 @@
 /** A rolling upgrade from the previous release while clients work, with one node downgraded midway. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
+import { eventually } from '../../support/eventually.ts';
 import { releasedProgram } from '../../support/releases.ts';
-import { eventually, send } from '../support/http-request.ts';
+import { send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
 const released = await releasedProgram();

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { eventually } from '../../support/eventually.ts';
 import { releasedProgram } from '../../support/releases.ts';
-import { eventually, headerOf, jsonOf, type Sent, send } from '../support/http-request.ts';
+import { headerOf, jsonOf, type Sent, send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
 const released = await releasedProgram();

@@ -1,16 +1,30 @@
 /**
  * Breaks the product in every way of the list and prints, in Markdown, which checker of the simulator finds it and after how many
- * seeds. Names given as arguments choose among the list. Ends with 1 when one of them is not found as it should be.
+ * seeds. Names given as arguments choose among the list, and `--sample N --seed S` draws N of those.
+ * Ends with 1 when one of them is not found as it should be.
  */
 import { availableParallelism } from 'node:os';
+import { parseArgs } from 'node:util';
+import { roll } from '../world/chance.ts';
 import { Mutants, type Verdict } from './mutant.ts';
 import { isSimulated, type Mutation } from './mutation.ts';
 import { MUTATIONS } from './mutations.ts';
 
-const wanted = process.argv.slice(2);
-const chosen = MUTATIONS.filter(
+const { values, positionals: wanted } = parseArgs({
+  options: { sample: { type: 'string', default: `${MUTATIONS.length}` }, seed: { type: 'string', default: '1' } },
+  allowPositionals: true,
+});
+for (const [name, text] of Object.entries(values)) {
+  if (/^\d{1,9}$/.test(text)) continue;
+  process.stderr.write(`--${name}: expected a whole number, got "${text}"\n`);
+  process.exit(2);
+}
+const named = MUTATIONS.filter(
   ({ name, rule }) => wanted.length === 0 || wanted.some((text) => name.includes(text) || rule === text),
 );
+const lot = (mutation: Mutation): number => roll(Number(values.seed), MUTATIONS.indexOf(mutation));
+const drawn = named.toSorted((a, b) => lot(a) - lot(b)).slice(0, Number(values.sample));
+const chosen = named.filter((mutation) => drawn.includes(mutation));
 const verdicts = new Map<Mutation, Verdict>();
 const processes = Math.min(availableParallelism(), 8);
 const mutants = new Mutants(processes);

@@ -4,7 +4,7 @@ const WITHOUT_MAJORITY = 'test/integration/writes/without-majority.test.ts';
 const STALE_COORDINATOR = 'test/integration/writes/stale-coordinator.test.ts';
 const MISSING_KEYS = 'test/integration/linearizable/missing-keys.test.ts';
 const FULL_DISK = 'test/integration/coordinator/full-disk.test.ts';
-const RETAINED_DATA = 'test/integration/coordinator/retained-data.slow.test.ts';
+const RETAINED_DATA = 'test/integration/coordinator/retained-data.test.ts';
 const EXPIRY_ENTRY = 'src/core/crdt/expiry-entry.slow.test.ts';
 
 /** Writes while owners are down, or have just returned. */

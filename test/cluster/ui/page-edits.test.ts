@@ -2,7 +2,8 @@
 import type { Browser, Dialog, Locator, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Firefox, hasBrowser, hasFirefox, launchBrowser } from '../../support/browser.ts';
-import { eventually, headerOf, jsonOf, send } from '../support/http-request.ts';
+import { eventually } from '../../support/eventually.ts';
+import { headerOf, jsonOf, send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
 if (!hasBrowser) console.warn('skipped: edits in the page need `chromium` on the path');

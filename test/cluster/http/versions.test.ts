@@ -1,6 +1,7 @@
 /** Values that expire, writes that come again, and the last one that wins, at real nodes. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { eventually, headerOf, jsonOf, type Sent, send } from '../support/http-request.ts';
+import { eventually } from '../../support/eventually.ts';
+import { headerOf, jsonOf, type Sent, send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
 let cluster: RealCluster;

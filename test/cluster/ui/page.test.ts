@@ -2,7 +2,8 @@
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { hasBrowser, launchBrowser } from '../../support/browser.ts';
-import { eventually, headerOf, jsonOf, send } from '../support/http-request.ts';
+import { eventually } from '../../support/eventually.ts';
+import { headerOf, jsonOf, send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
 if (!hasBrowser) console.warn('skipped: the tests of the page need `chromium` on the path');

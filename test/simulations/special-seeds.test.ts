@@ -1,0 +1,24 @@
+import { describe, expect, it } from 'vitest';
+import { latencyOverAllSeeds } from '../simulator/checkers/latency.ts';
+import { RACE_SCENARIOS } from '../simulator/scenarios/race-scenarios.ts';
+import { poolOfSuite, QUICK_SEEDS, RUN_OPTIONS, seeds, testSeeds } from '../simulator/seed-tests.ts';
+import { Tally } from '../simulator/totals.ts';
+import { times } from '../support/times.ts';
+
+const pool = poolOfSuite();
+
+describe('seeds that concentrate on races, on a bad node, or on large collections', () => {
+  testSeeds(pool, 'dense', seeds(times({ all: 150, long: 2000 })).slice(QUICK_SEEDS));
+  const badNodeReports = testSeeds(pool, 'badNode', seeds(times({ all: 12, long: 100 })));
+  testSeeds(pool, 'collections', seeds(times({ all: 5, long: 100 })));
+
+  it('few requests are late beside a bad node, over all seeds', () => {
+    const tally = new Tally();
+    for (const report of badNodeReports) tally.add(report.tally);
+    expect(latencyOverAllSeeds(tally)).toEqual([]);
+  });
+
+  it.each([...RACE_SCENARIOS])('%s', RUN_OPTIONS, async (_, plan) => {
+    expect(await pool.run({ seed: plan.seed, plan, twice: false })).toMatchObject({ violations: [] });
+  });
+});
