@@ -17,7 +17,7 @@ import { percent } from './report/units.ts';
 import { invalidity, tallyOf } from './report/validity.ts';
 
 /** A page has at most one generated section of each name. */
-type SectionName = 'bench' | 'bad-node' | 'quorums' | 'quorums-down' | 'ycsb' | 'timeline';
+type SectionName = 'bench' | 'bad-node' | 'quorums' | 'quorums-down' | 'ycsb' | 'timeline' | 'gate';
 
 export const markersOf = (name: SectionName) => [`<!-- ${name}:begin -->`, `<!-- ${name}:end -->`] as const;
 

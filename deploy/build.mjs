@@ -16,6 +16,8 @@ import { basename, join } from 'node:path';
 
 const LUA = 'src/redis/scripts/lua';
 const INPUTS = ['src', 'bench', 'test', 'deploy/build.mjs', 'tsconfig.json', 'package.json', 'package-lock.json'];
+/** Written while the build is in use. */
+const RESULTS = join('bench', 'results');
 /** Has the fingerprint of the inputs. It is written last, so an interrupted build is repeated. */
 const STAMP = 'dist/fingerprint';
 
@@ -39,6 +41,7 @@ writeFileSync(STAMP, fingerprint);
 function fingerprintOfInputs() {
   const hash = createHash('sha256');
   const add = (path) => {
+    if (path === RESULTS) return;
     const facts = statSync(path, { throwIfNoEntry: false });
     if (facts?.isDirectory()) for (const name of readdirSync(path)) add(join(path, name));
     else hash.update(`${path} ${facts?.size} ${facts?.ctimeMs}\n`);

@@ -1,0 +1,81 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { readLongRuns } from '../../bench/report/long-runs.ts';
+import { commitOf } from '../../bench/report/origin.ts';
+import type { Tally } from '../support/closing-line.ts';
+import type { Result } from './results.ts';
+import { REPORT, SEED, type Step } from './stages.ts';
+
+/** A step that hangs is killed, and counts as failed. */
+const STEP_MS_MAX = 3_600_000;
+const VECTORS = '../shared/vectors';
+
+/** Runs a step, with its output on this process's. Rejects if `signal` aborts it. */
+export async function runStep(root: string, step: Step, fingerprint: string, signal: AbortSignal): Promise<Result> {
+  signal.throwIfAborted();
+  const folder = mkdtempSync(join(tmpdir(), 'quorate-gate-'));
+  try {
+    const [report, tally] = [join(folder, 'report.jsonl'), join(folder, 'tally.json')];
+    const args = step.args.map((arg) => (arg === SEED ? `${Number.parseInt(fingerprint.slice(0, 7), 16)}` : arg));
+    const command = ['node', ...args].join(' ').replace(` --report ${REPORT}`, '');
+    const vectors = resolve(root, VECTORS);
+    // With CI set, a test that is skipped for lack of a program counts as failed.
+    const env = {
+      ...(existsSync(vectors) && { QUORATE_VECTORS: vectors }),
+      ...process.env,
+      CI: 'true',
+      TEST_TALLY_FILE: tally,
+    };
+    const startMs = performance.now();
+    const passed = await succeeds(
+      args.map((arg) => (arg === REPORT ? report : arg)),
+      root,
+      env,
+      signal,
+    );
+    // The simulator exits with 0 when it is interrupted.
+    signal.throwIfAborted();
+    const seconds = Math.round((performance.now() - startMs) / 1000);
+    return {
+      fingerprint,
+      passed,
+      command,
+      commit: commitOf(root),
+      seconds,
+      counts: step.counts ?? countsIn(report, tally),
+    };
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+}
+
+/** Runs Node.js in a process group of its own, so that no node outlives the step. */
+async function succeeds(args: string[], cwd: string, env: NodeJS.ProcessEnv, signal: AbortSignal): Promise<boolean> {
+  const child = spawn(process.execPath, args, {
+    ...{ cwd, env, detached: true, timeout: STEP_MS_MAX, killSignal: 'SIGKILL' },
+    stdio: ['ignore', 'inherit', 'inherit'],
+  });
+  const signalGroup = (name: NodeJS.Signals): void => {
+    try {
+      if (child.pid !== undefined) process.kill(-child.pid, name);
+    } catch {
+      // No process of the group is left.
+    }
+  };
+  const interrupt = () => signalGroup('SIGTERM');
+  signal.addEventListener('abort', interrupt);
+  const [code] = await once(child, 'exit');
+  signal.removeEventListener('abort', interrupt);
+  signalGroup('SIGKILL');
+  return code === 0;
+}
+
+function countsIn(report: string, tally: string): Result['counts'] {
+  const [run] = existsSync(report) ? readLongRuns(report) : [];
+  if (run !== undefined) return { seeds: run.seeds ?? 0, faults: run.faults ?? 0, operations: run.operations };
+  const files: Tally[] = existsSync(tally) ? Object.values(JSON.parse(readFileSync(tally, 'utf8'))) : [];
+  return { tests: files.reduce((sum, { passed, failed }) => sum + passed + failed, 0) };
+}
