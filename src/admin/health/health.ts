@@ -1,6 +1,7 @@
 /** The health of the cluster as seen by one node, with the effect and the remedy of each problem. */
 import type { ClusterState } from '../../core/cluster/cluster-state.ts';
 import { olderMember } from '../../core/cluster/member-status.ts';
+import { concentratedVotes } from '../../core/cluster/voter-spread.ts';
 import { type Epoch, epoch, type NodeId } from '../../core/ids.ts';
 import { PROTOCOL_VERSION } from '../../rpc/protocol.ts';
 import { Availability, type DefaultQuorum, type Share } from './availability.ts';
@@ -70,7 +71,21 @@ export function healthOf(context: HealthContext): HealthView {
   const overall = summarize(problems, activityIn(view.state, members));
   const shared = sharedMachines(view);
   const advice = shared === undefined ? '' : ` ${describeShared(shared, view.state.ownership.length)}`;
-  return { node: self, epoch: view.epoch, ...overall, summary: `${overall.summary}${advice}` };
+  return {
+    node: self,
+    epoch: view.epoch,
+    ...overall,
+    summary: `${overall.summary}${advice}${warningOfVotes(view.state)}`,
+  };
+}
+
+function warningOfVotes(state: ClusterState): string {
+  const found = concentratedVotes(state);
+  if (found === undefined) return '';
+  const { domain, name, votes } = found;
+  const problem = `The ${domain} ${name} has ${votes} of the ${state.metadata.voters.length} votes`;
+  const action = 'The votes spread once all members are up, if the nodes of each machine have the same zone';
+  return ` ${problem}, so its loss would stop the metadata group. ${action}.`;
 }
 
 function graded({ problem, effect, action }: Problem, severity: Severity, requests: string): GradedProblem {

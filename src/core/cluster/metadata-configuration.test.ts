@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { createCommand, History, incarnationCommand, n2 } from '../../../test/support/cluster-states.ts';
+import { runs } from '../../../test/support/times.ts';
 import { logIndex, memberNumber } from '../ids.ts';
 import { type RaftId, raftId } from '../raft/types.ts';
 import type { Member, MemberState, MetadataConfiguration } from './cluster-state.ts';
@@ -165,7 +166,17 @@ describe('the voters', () => {
   });
 
   it.each([
-    ['replaced, even the only one of a zone', 'a b c a', [1, 2, 3], [3], ['1 2 3 4', '1 2 4']],
+    ['kept if a zone would get the majority', 'a b c a', [1, 2, 3], [3], []],
+    ['replaced if a zone has the majority anyway', 'a a b a', [1, 2, 3], [3], ['1 2 3 4', '1 2 4']],
+    [
+      'replaced until a machine would get the majority',
+      'a/x a/y a/z a/x a/y a/z a/x a/y a/z',
+      [1, 2, 3, 4, 5],
+      [1, 4, 7],
+      ['1 2 3 4 5 6', '2 3 4 5 6'],
+    ],
+    ['replaced on their own machine', 'a/x a/y a/z a/x a/y a/y', [1, 2, 3, 4, 5], [1, 5], ['1 2 3 4 5 6', '1 2 3 4 6']],
+    ['replaced from any zone if they leave', 'a b c:leaving a', [1, 2, 3], [3], ['1 2 3 4', '1 2 4']],
     ['replaced from the zone with the fewest', 'a a b b c a c', [1, 2, 3, 4, 5], [5], ['1 2 3 4 5 7', '1 2 3 4 7']],
     ['kept without a live learner', 'a b c a', [1, 2, 3], [3, 4], []],
     ['the first to go of too many', 'a b c a', [1, 2, 3, 4], [3], ['1 2 4']],
@@ -195,8 +206,55 @@ describe('the voters', () => {
           expect(margin(after)).toBeGreaterThanOrEqual(margin(before));
         }
         expect(taken.at(-1)).toHaveLength(5);
-        expect(taken.at(-1)?.filter(isLive)).toHaveLength(Math.min(5, live.length));
       }),
+    );
+  });
+
+  /** Up to 5 zones, of up to 5 machines, with up to 4 processes each. That includes every layout of the manual. */
+  const nested = fc
+    .array(fc.array(fc.integer({ min: 1, max: 4 }), { minLength: 1, maxLength: 5 }), { minLength: 1, maxLength: 5 })
+    .map((zones) =>
+      zones.flatMap((machines, z) => machines.flatMap((count, m) => Array(count).fill(`${z}/${z}-${m}`))),
+    );
+  /** A machine may have nodes of several zones. */
+  const mixed = fc.array(
+    fc.tuple(fc.nat(3), fc.nat(3)).map((place) => place.join('/')),
+    { minLength: 3, maxLength: 12 },
+  );
+  const deaths = fc.array(fc.tuple(fc.constantFrom('raft', 'machine', 'zone'), fc.nat()), {
+    minLength: 1,
+    maxLength: 4,
+  });
+
+  it('that are dead are replaced exactly if the group still survives the loss of a machine or zone (law 8)', () => {
+    fc.assert(
+      fc.property(fc.oneof(nested, mixed), deaths, (texts, losses) => {
+        const members = membersOf(texts);
+        const all = members.map(({ raft }) => raft);
+        const beside = (id: number, place: keyof Member) =>
+          all.filter((one) => members[one - 1]?.[place] === members[id - 1]?.[place]);
+        const survives = (group: readonly RaftId[], place: keyof Member) =>
+          group.every((id) => 2 * beside(id, place).filter((one) => group.includes(one)).length < group.length);
+        const isSafe = (from: readonly RaftId[], to: readonly RaftId[]) =>
+          (['machine', 'zone'] as const).every((place) => !survives(from, place) || survives(to, place));
+        let voters = path(members, all.slice(0, VOTERS_MAX), all).at(-1)?.voters ?? [];
+        const dead: RaftId[] = [];
+        for (const [place, draw] of losses) {
+          dead.push(...beside(voters[draw % voters.length] ?? 0, place));
+          const live = all.filter((id) => !dead.includes(id));
+          if (2 * voters.filter((id) => live.includes(id)).length < voters.length) return;
+          const taken = path(members, voters, live, dead).map((step) => step.voters);
+          expect(taken.at(-1)).toHaveLength(voters.length);
+          for (const next of taken.filter(({ length }) => length === voters.length)) {
+            if (voters.some((id) => dead.includes(id))) expect(isSafe(voters, next)).toBe(true);
+            voters = next;
+          }
+          for (const gone of voters.filter((id) => dead.includes(id)))
+            for (const spare of live.filter((id) => !voters.includes(id)))
+              expect(isSafe(voters, voters.with(voters.indexOf(gone), spare))).toBe(false);
+        }
+      }),
+      { numRuns: runs(450) },
     );
   });
 

@@ -16,15 +16,19 @@
  * 5. A live voter stays unless it leaves, there are too many, or another one improves the spread while all voters can
  *    be reached. So members that join or come back do not reshuffle the group.
  * 6. An id that a member has relinquished is never reused.
- * 7. A dead voter becomes a learner once a live learner has replaced it, from whichever zone (rule
+ * 7. A dead voter becomes a learner once a live learner has replaced it (rule
  *    replace-dead-voters). Neither step lowers the number of further failures that the group tolerates. The other order
  *    would: of three voters two are left in between, and if one of them is lost, the return of the third does not help.
+ * 8. If the group survives the loss of any one machine, or of any one zone, a dead voter is replaced only where the
+ *    group still does after both steps. Otherwise it keeps its vote: if its machine only reboots, that vote is needed
+ *    when another machine is lost. A begun replacement is finished, and changes of members are exempt.
  */
 import type { LogIndex } from '../ids.ts';
 import { type RaftId, raftId } from '../raft/types.ts';
 import { machineIn } from '../ring/location.ts';
 import type { ClusterState, Member, MetadataConfiguration } from './cluster-state.ts';
 import { locationOf } from './member-location.ts';
+import { survivedDomains } from './voter-spread.ts';
 
 export const VOTERS_MAX = 5;
 
@@ -72,7 +76,9 @@ export function nextConfiguration(
   );
   const dead = voters.filter(isDead);
   const live = voting.filter(({ raft }) => !isDead(raft));
-  const newcomers = best([...live, ...promotable], size, votes).filter((member) => !votes(member));
+  const bestOf = (candidates: readonly Member[]): readonly Member[] =>
+    best([...live, ...candidates], size, votes).filter((member) => !votes(member));
+  const newcomers = bestOf(promotable);
   const withVoters = (next: readonly RaftId[]): MetadataConfiguration => ({
     voters: ascending(next),
     learners: ascending(members.map(({ raft }) => raft).filter((id) => !next.includes(id))),
@@ -88,11 +94,12 @@ export function nextConfiguration(
   const removed = [...departed, ...spare].find((id) => hasMajority(without(voters, id), isCaughtUp));
   if (removed !== undefined) return withVoters(without(voters, removed));
 
-  const [newcomer] = newcomers;
-  const isReplacement = hasLeaving || departed.length > 0 || dead.length > 0;
   const isImprovement = voters.length === size ? voters.every(isCaughtUp) : newcomers.length > 1;
-  if (newcomer !== undefined && voters.length <= size && (isEven || isReplacement || isImprovement))
-    return withVoters([...voters, newcomer.raft]);
+  const [newcomer] =
+    isEven || hasLeaving || departed.length > 0 || isImprovement
+      ? newcomers
+      : bestOf(promotable.filter((learner) => dead.length > 0 && mayReplaceDead(learner, voting, dead)));
+  if (newcomer !== undefined && voters.length <= size) return withVoters([...voters, newcomer.raft]);
   const next = withVoters(voters);
   return sameConfiguration(next, metadata) ? undefined : next;
 }
@@ -158,8 +165,22 @@ function spareVoters(
   const worst = voting.find((member) => !kept.includes(member));
   if (worst === undefined) return [];
   if (worst.state === 'leaving') return [worst.raft];
-  if (dead.length > 0) return dead;
+  if (dead.length > 0) return inOrderOfRemoval(voting, dead);
   return !isReached(worst) || voting.every(isReached) ? [worst.raft] : [];
+}
+
+/** The dead voters, first those without which the others survive the most. */
+function inOrderOfRemoval(voting: readonly Member[], dead: readonly RaftId[]): readonly RaftId[] {
+  const survived = (id: RaftId): number => survivedDomains(voting.filter(({ raft }) => raft !== id)).length;
+  return dead.toSorted((a, b) => survived(b) - survived(a));
+}
+
+/** Law 8. */
+function mayReplaceDead(learner: Member, voting: readonly Member[], dead: readonly RaftId[]): boolean {
+  const enlarged = [...voting, learner];
+  const [removed] = inOrderOfRemoval(enlarged, dead);
+  const after = survivedDomains(enlarged.filter(({ raft }) => raft !== removed));
+  return survivedDomains(voting).every((domain) => after.includes(domain));
 }
 
 function hasMajority(voters: readonly RaftId[], isCaughtUp: (id: RaftId) => boolean): boolean {

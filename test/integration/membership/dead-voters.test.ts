@@ -1,5 +1,6 @@
 /** The metadata group replaces dead voters by live learners (rule replace-dead-voters). */
 import { describe, expect, it } from 'vitest';
+import { nodeId } from '../../../src/core/ids.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 
 const OUTAGE_MS = 10_000;
@@ -43,14 +44,24 @@ describe('a dead voter', () => {
     expect(votersAt(cluster, 'n1')).toEqual(['n1', 'n2', 'n3']);
   });
 
-  it('gets its vote back if its zone has no other', async () => {
+  it('keeps its vote if another zone would get the majority, so that its return outweighs the loss of that zone', async () => {
     const cluster = await started(4, 3);
+    await cluster.crash('n3');
+    await cluster.pass(OUTAGE_MS);
+    expect(votersAt(cluster, 'n2')).toEqual(['n1', 'n2', 'n3']);
+    for (const id of ['n1', 'n4']) await cluster.crash(id);
+    await cluster.start(['n3']);
+    await change(cluster, 'n3');
+  });
+
+  it('gets its vote back if its zone has no other', async () => {
+    const cluster = await started(6, 5);
     cluster.pause('n3');
     await cluster.pass(OUTAGE_MS);
-    expect(votersAt(cluster, 'n2')).toEqual(['n1', 'n2', 'n4']);
+    expect(votersAt(cluster, 'n2')).toEqual(['n1', 'n2', 'n4', 'n5', 'n6']);
     cluster.resume('n3');
     await cluster.pass(3000);
-    expect(votersAt(cluster, 'n2')).toEqual(['n1', 'n2', 'n3']);
+    expect(votersAt(cluster, 'n2')).toEqual(['n1', 'n2', 'n3', 'n4', 'n5']);
   });
 
   it.each(['latest', 'old', 'empty'])('returns as a learner with its %s folder, and can vote again', async (folder) => {
@@ -69,4 +80,25 @@ describe('a dead voter', () => {
     await cluster.crash('n2');
     await change(cluster, 'n3');
   });
+});
+
+it('health warns while one zone has a majority of the votes that could be spread', async () => {
+  const cluster = await started(4, 3);
+  const { api } = cluster.node('n1');
+  const zoneOf = (id: string) => cluster.config.nodes.find((node) => node.id === id)?.zone ?? '';
+  await cluster.crash('n4');
+  for (const [id, like] of [
+    ['n2', 'n1'],
+    ['n4', 'n2'],
+  ] as const)
+    await cluster.settle(api.changes.stage({ kind: 'zone', id: nodeId(id), zone: zoneOf(like) }, 5000));
+  await cluster.settle(api.changes.apply((await cluster.settle(api.changes.plan())).epoch, 5000));
+  expect(api.health().summary).toContain(`The zone ${zoneOf('n1')} has 2 of the 3 votes`);
+  await cluster.start(['n4']);
+  await cluster.pass(3000);
+  expect(api.health().summary).not.toContain('votes');
+});
+
+it('health does not warn of a majority that one of two zones must have', async () => {
+  expect((await started(6, 2)).node('n1').api.health().summary).toBe('All is well.');
 });
