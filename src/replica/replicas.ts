@@ -6,7 +6,7 @@ import type { HintedWrites } from '../core/causality/hinted-writes.ts';
 import { checkReplaced, restoreVersions } from '../core/causality/partial-container.ts';
 import type { Sibling, Siblings } from '../core/causality/sibling-list.ts';
 import type { Timestamp } from '../core/causality/timestamp.ts';
-import { contextOfWrite } from '../core/contexts/write-context.ts';
+import { contextOfWrite, type WriteContext } from '../core/contexts/write-context.ts';
 import { contextWithout } from '../core/crdt/entries.ts';
 import { NO_STATES, type SumState } from '../core/crdt/sum-states.ts';
 import { mayContinue } from '../core/crdt/sums.ts';
@@ -31,6 +31,7 @@ import { PartitionReplica, type PartitionReplicaDeps, type SharedParts } from '.
 import { StoredContainers } from './partition/stored-containers.ts';
 import { CapacityGuard, isGrowth, type ObjectLimits, valueCount } from './writes/capacity-guard.ts';
 import type { WriteToStore } from './writes/client-write.ts';
+import { ConfirmedDots } from './writes/confirmed-dots.ts';
 import type { NewVersions } from './writes/new-versions.ts';
 import { Quotas } from './writes/quotas.ts';
 import { RecentDeltas } from './writes/recent-deltas.ts';
@@ -50,10 +51,8 @@ export interface ReadSnapshot {
 }
 
 /** A client's write, stored at its coordinator. It may be acknowledged once `sequence` is durable. */
-export interface LocalWrite {
+export interface LocalWrite extends WriteContext {
   readonly dot: Dot;
-  /** The context for the client. */
-  readonly context: DotSet;
   /** The states of CRDT counter sums that the client knows now. */
   readonly sums: readonly SumState[];
   /** The container that this node holds now. */
@@ -88,6 +87,7 @@ export class Replicas {
   readonly retained: RetainedData;
   readonly damaged: DamageTotals;
   readonly deltas: RecentDeltas;
+  readonly confirmed = new ConfirmedDots();
   private readonly partitionDeps: PartitionReplicaDeps & SharedParts;
   private readonly byPartition = new PartitionMap<PartitionReplica>();
 
@@ -139,7 +139,7 @@ export class Replicas {
     if (dots === undefined) return undefined;
     replica.deferOwedWrite(key, current);
     const sequence = this.deps.store.unflushed(partition, key);
-    return repeatedWrite(write, dots, fill(current.stored, replica.causalClock), sequence);
+    return repeatedWrite(write, dots, fill(current.stored, replica.causalClock), sequence, this.confirmed.of(key));
   }
 
   /**
@@ -172,8 +172,9 @@ export class Replicas {
     const deletes = delta === undefined ? [...ownDeletes, ...replica.unsentDeletes.take(key)] : [];
     const sentDots = deletes.length === 0 ? dots : [...dots, ...deletes];
     if (delta !== undefined && this.deltas.areKeptFor(stored)) this.deltas.add(write, delta, dots);
-    const context = contextOfWrite({ covered, dots, before, causalClock, filled });
-    return { dot, context, sentDots, sums, filled, delta, timestamp, sequence };
+    const confirmed = this.confirmed.of(key);
+    const { context, unconfirmed } = contextOfWrite({ covered, dots, before, causalClock, filled, confirmed });
+    return { dot, context, unconfirmed, sentDots, sums, filled, delta, timestamp, sequence };
   }
 
   /**
@@ -307,10 +308,18 @@ export function repeatedWrite(
   dots: readonly Dot[],
   filled: Container,
   sequence: Sequence,
+  confirmed: DotSet,
 ): LocalWrite {
   const [dot] = dots;
   invariant(dot !== undefined, 'a receipt names a dot');
   const { context: covered = EMPTY_DOTS, sums = NO_STATES } = write.isBlind ? {} : write;
-  const context = contextOfWrite({ covered, dots, before: filled, causalClock: EMPTY_DOTS, filled });
-  return { dot, context, sums, sentDots: dots, filled, delta: undefined, timestamp: undefined, sequence };
+  const { context, unconfirmed } = contextOfWrite({
+    covered,
+    dots,
+    before: filled,
+    causalClock: EMPTY_DOTS,
+    filled,
+    confirmed,
+  });
+  return { dot, context, unconfirmed, sums, sentDots: dots, filled, delta: undefined, timestamp: undefined, sequence };
 }

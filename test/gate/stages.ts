@@ -48,10 +48,11 @@ export const STAGES: readonly Stage[] = [
     name: 'new-seeds',
     needs: [],
     steps: [
-      '--runs 150',
+      '--runs 140',
       '--runs 270 --dense',
       '--runs 30 --bad-node',
       '--runs 10 --collections',
+      '--runs 10 --with chains',
       '--runs 10 --with redis',
       '--runs 10 --with backups',
       '--runs 10 --with partition-keys',

@@ -1,6 +1,6 @@
 import { StoreError } from '../../contracts/errors.ts';
 import type { Container } from '../../core/causality/container.ts';
-import { dotsIn } from '../../core/causality/dot-set.ts';
+import { dotsIn, subtract } from '../../core/causality/dot-set.ts';
 import type { HintedWrites } from '../../core/causality/hinted-writes.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import type { NodeId } from '../../core/ids.ts';
@@ -30,7 +30,8 @@ import type {
  *   write durably; with `returnValue`, this node must be one of them (rule reply-after-flush). There is no rollback: a
  *   write that missed its quorum may have been applied, and the response says so (rule honest-outcomes).
  * - `responded`: after the last reply or timeout, this node keeps hints for the owners that still lack the write (rule
- *   hint-for-slow-owner).
+ *   hint-for-slow-owner). If a majority of the owners is reached only now, the client's next write gets the shorter
+ *   context (rule short-contexts).
  */
 export class ReplicationMachine implements Machine<WriteMessage, WriteReply, AppliedWrite> {
   private state: 'collecting' | 'responded' = 'collecting';
@@ -42,6 +43,9 @@ export class ReplicationMachine implements Machine<WriteMessage, WriteReply, App
   private contacts: readonly Contact[];
   /** Owners that have the write, or for which a node keeps a hint. */
   private readonly served: Member[];
+  /** Owners that have acknowledged the write themselves. Counted only while that can shorten its context. */
+  private confirmers: readonly NodeId[] | undefined;
+  private isConfirmed = false;
   private timings: QuorumReport['timings'] = [];
   private inFlight = 0;
   private isDurableLocally = false;
@@ -93,7 +97,8 @@ export class ReplicationMachine implements Machine<WriteMessage, WriteReply, App
   private onAck(contact: Contact, ms: number): WriteEffects {
     const { tally, written } = this;
     this.served.push(contact.owner);
-    if (this.state === 'responded') return NO_EFFECTS;
+    const confirms = written.unconfirmed.length > 0 && this.completesMajority(contact);
+    if (this.state === 'responded') return confirms ? this.confirm() : NO_EFFECTS;
     this.timings = [...this.timings, { node: contact.node.id, ms: ms - this.startMs }];
     this.isDurableLocally ||= contact === this.local;
     if (tally.acked(contact.node) !== 'met' || (this.task.write.returnValue && !this.isDurableLocally))
@@ -102,9 +107,27 @@ export class ReplicationMachine implements Machine<WriteMessage, WriteReply, App
     const { settings, epoch } = this.task.view.state;
     const { required, timings } = this;
     const quorum = { required, owners: tally.owners, fallbacks: tally.fallbacks, hedged: 0, epoch, timings };
-    const { dot, context, sums, filled: container } = written;
+    const { dot, sums, filled: container } = written;
+    const context = this.isConfirmed ? subtract(written.context, written.unconfirmed) : written.context;
     const result = { dot, context, sums, container, durable: settings.durability, quorum };
     return [{ kind: 'respond', result }];
+  }
+
+  /** Counts an acknowledgement. While the owners change, it takes a majority of both the old and the new ones. */
+  private completesMajority(contact: Contact): boolean {
+    if (this.isConfirmed || !isOwner(contact)) return false;
+    const { view, write } = this.task;
+    const confirmers = [...(this.confirmers ?? []), contact.node.id];
+    this.confirmers = confirmers;
+    this.isConfirmed = [view.servingOwnersOf(write.partition), view.transitionOwnersOf(write.partition)].every(
+      (owners) => owners.length === 0 || owners.filter(({ id }) => confirmers.includes(id)).length > owners.length / 2,
+    );
+    return this.isConfirmed;
+  }
+
+  private confirm(): WriteEffects {
+    const message = { kind: 'confirm', key: this.task.write.key, dots: this.written.unconfirmed } as const;
+    return [{ kind: 'send', to: this.local.node.id, message }];
   }
 
   private onFailure(contact: Contact, reason: string): WriteEffects {

@@ -35,6 +35,7 @@ export function writeChannels(deps: RefreshDeps): WriteChannels {
     replicate: replicateChannel(deps, relay),
     hint: hintChannel(deps, relay),
     flush: flushChannel(deps),
+    confirm: confirmChannel(deps),
     keep: keepChannel(deps),
   };
   const bulk = storeChannel(deps, channelOf);
@@ -99,6 +100,13 @@ const flushChannel = (deps: StoreDeps): LocalChannelOf<'flush'> => ({
   },
   measured({ asOwner }, tookMs, nowMs) {
     if (asOwner) deps.latencies.record('writes', deps.self, tookMs, nowMs);
+  },
+});
+
+const confirmChannel = ({ replicas }: StoreDeps): LocalChannelOf<'confirm'> => ({
+  local({ key, dots }, _, listener) {
+    replicas.confirmed.add(key, dots);
+    listener.done(ACK);
   },
 });
 

@@ -9,7 +9,7 @@ import type { Timestamp } from '../../core/causality/timestamp.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import type { KeySummary } from '../../core/contexts/key-summary.ts';
 import type { SumState } from '../../core/crdt/sum-states.ts';
-import type { MemberNumber } from '../../core/ids.ts';
+import type { MemberNumber, ObjectKey } from '../../core/ids.ts';
 import type { QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import type { ReplyTally } from '../../core/quorum/reply-tally.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
@@ -44,6 +44,8 @@ export type WriteMessage =
   | CopyMessage
   /** Only to this node: waits until its own copy is durable. */
   | { readonly kind: 'flush'; readonly sequence: Sequence; readonly durability: Durability; readonly asOwner: boolean }
+  /** Only to this node: a majority of the owners has acknowledged that these dots are replaced. */
+  | { readonly kind: 'confirm'; readonly key: ObjectKey; readonly dots: DotSet }
   /** Only to this node: keeps the write for an owner that has not acknowledged it, if there is space. */
   | {
       readonly kind: 'keep';

@@ -9,6 +9,9 @@
  * 2. If the write leaves a value that its client has not seen, `c` has only seen dots.
  * 3. Any other dot of `c` is in the coordinator's context, and is no sibling there. The write's replication removes such
  *    values anyway, so covering them loses nothing.
+ * 4. `c` lacks a seen dot only if it is *confirmed*: a majority of the owners has acknowledged a write that replaced it.
+ *    Otherwise the replacing writes may be lost with their coordinator, and the client's delete would miss the value
+ *    that the other owners still hold. The one exception is the limit {@link UNCONFIRMED_RUNS_MAX}.
  *
  * Why law 2, and not the coordinator's context less the unseen siblings? That may include a deleted copy of such a
  * sibling, and a write that covers one copy replaces all (rule ranked-races). It also includes the values that the
@@ -23,13 +26,16 @@ import {
   contiguousUpTo,
   type DotSet,
   dotSetOf,
+  EMPTY_DOTS,
   runCount,
+  subtract,
   union,
   without,
 } from '../causality/dot-set.ts';
 import { lowerBound } from '../causality/sibling-list.ts';
 import { outlivesValue } from '../crdt/entries.ts';
 import { RECEIPTS_KEPT } from '../idempotency/receipts.ts';
+import { bisect } from '../lists.ts';
 import { GAPS_MAX } from './context-token.ts';
 
 /** A write at its coordinator. */
@@ -42,15 +48,26 @@ export interface WriteEffect {
   readonly causalClock: DotSet;
   /** The container after it. */
   readonly filled: Container;
+  /** The dots of the key that the coordinator knows to be confirmed. */
+  readonly confirmed: DotSet;
 }
 
-export function contextOfWrite({ covered, dots, before, causalClock, filled }: WriteEffect): DotSet {
+export interface WriteContext {
+  /** The context for the client. */
+  readonly context: DotSet;
+  /** The old dots that can leave the context once a majority of the owners has this write. Usually empty. */
+  readonly unconfirmed: DotSet;
+}
+
+export function contextOfWrite({ covered, dots, before, causalClock, filled, confirmed }: WriteEffect): WriteContext {
   const seen = addDots(covered, dots);
   const actors = filled.context.length;
-  if (runCount(seen) <= actors) return seen;
+  if (runCount(seen) <= actors) return { context: seen, unconfirmed: EMPTY_DOTS };
   const context = coverableAfter(seen, filled).reduce(addIfShorter, seen);
-  if (runCount(context) <= actors + GAPS_MAX) return context;
-  return addDots(withoutOldRuns(context, fill(before, causalClock)), dots);
+  if (runCount(context) <= actors + GAPS_MAX) return { context, unconfirmed: EMPTY_DOTS };
+  const needed = addDots(withoutOldRuns(context, fill(before, causalClock)), dots);
+  const unconfirmed = oldestRuns(subtract(subtract(context, needed), confirmed));
+  return { context: union(needed, unconfirmed), unconfirmed };
 }
 
 /** What a read at the coordinator would cover; nothing if it would show an unseen value. Skips seen siblings by runs. */
@@ -78,7 +95,7 @@ const LATEST_RUNS = RECEIPTS_KEPT + 1;
 
 /**
  * Drops the runs that an earlier write has already replaced, except each member's latest, and the first of an actor that
- * is not retired. An owner that has missed all writes since shows such a value until it meets one that has not.
+ * is not retired.
  */
 function withoutOldRuns(context: DotSet, before: Container): DotSet {
   return context.flatMap(({ actor, runs }, index) => {
@@ -95,4 +112,17 @@ function withoutOldRuns(context: DotSet, before: Container): DotSet {
     }
     return kept.length === 0 ? [] : { actor, runs: kept };
   });
+}
+
+/** About 700 to 1,400 characters, which leaves room for the rest of a token. */
+export const UNCONFIRMED_RUNS_MAX = 256;
+
+/**
+ * Keeps the oldest runs, since owners that are cut off hold the last value that has reached them. Dots of different
+ * actors have no order, so each actor keeps equally many, and at least one.
+ */
+function oldestRuns(dots: DotSet): DotSet {
+  if (runCount(dots) <= UNCONFIRMED_RUNS_MAX) return dots;
+  const first = (count: number): DotSet => dots.map(({ actor, runs }) => ({ actor, runs: runs.slice(0, 2 * count) }));
+  return first(1 + bisect(UNCONFIRMED_RUNS_MAX, (index) => runCount(first(index + 2)) <= UNCONFIRMED_RUNS_MAX));
 }

@@ -78,7 +78,11 @@ export class Fallback {
   repeat(write: WriteToStore): LocalWrite | undefined {
     const hint = write.idempotencyKey === undefined ? undefined : this.deps.hints.mergedHint(write.key);
     const dots = hint && this.deps.versions.dotsOfFirstAttempt(write, hint.container);
-    return hint && dots && repeatedWrite(write, dots, hint.container, hint.sequence);
+    return (
+      hint &&
+      dots &&
+      repeatedWrite(write, dots, hint.container, hint.sequence, this.deps.replicas.confirmed.of(write.key))
+    );
   }
 
   /**
@@ -113,8 +117,15 @@ export class Fallback {
     replicas.of(partition).ownDots.noteOutsideClock(last);
     this.undelivered.set(partition, { dots: undelivered, removed: hints.removedIn(partition) });
     if (write.change.kind === 'operate') this.remember(key, { last, firstCounter });
-    const context = contextOfWrite({ covered, dots: visibleDots, before, causalClock: EMPTY_DOTS, filled });
-    return { dot, context, sentDots: visibleDots, sums, filled, delta: undefined, timestamp, sequence };
+    const { context, unconfirmed } = contextOfWrite({
+      covered,
+      dots: visibleDots,
+      before,
+      causalClock: EMPTY_DOTS,
+      filled,
+      confirmed: replicas.confirmed.of(key),
+    });
+    return { dot, context, unconfirmed, sentDots: visibleDots, sums, filled, delta: undefined, timestamp, sequence };
   }
 
   /** Call it with every change of a hint. */

@@ -90,6 +90,74 @@ describe('the context of a write does not grow with earlier writes (short-contex
   });
 });
 
+describe('a chain of writes with w=1 beside a sibling (short-contexts)', () => {
+  async function besideSibling() {
+    const nodes = await fiveNodes();
+    const { cluster, owners, write, read, empty } = nodes;
+    const [first = '', second = ''] = owners;
+    await write(second, put('k', 'unseen', { context: empty, w: 3 }));
+    let context = empty;
+    /** Resolves to the length of the longest context. */
+    async function extend(count: number, through = [first], fields = (_: number): Fields => ({})): Promise<number> {
+      let longest = 0;
+      for (let i = 0; i < count; i++) {
+        const node = through[i % through.length] ?? '';
+        await write(node, put('other', '', { w: 1, r: 1 }));
+        const request = put('k', `v${i}`, { context, w: 1, ...fields(i) });
+        if (request.idempotencyKey !== undefined) await write(node, request);
+        context = await write(node, request);
+        longest = Math.max(longest, context.length);
+      }
+      return longest;
+    }
+    async function cutOff(side: readonly string[]): Promise<void> {
+      await cluster.pass(100);
+      cluster.loses = (from, to) => side.includes(from) !== side.includes(to);
+      await cluster.pass(5000);
+    }
+    async function valuesAfterDelete(): Promise<readonly string[]> {
+      await write(second, remove('k', { context }));
+      return valuesOf(await read(second, 2));
+    }
+    return { ...nodes, first, extend, cutOff, valuesAfterDelete };
+  }
+
+  it('keeps a short context in a healthy cluster, through one node and through all', async () => {
+    const { cluster, extend, valuesAfterDelete } = await besideSibling();
+    expect(await extend(5000)).toBeLessThan(200);
+    expect(await extend(300, [...cluster.ids])).toBeLessThan(300);
+    expect(await valuesAfterDelete()).toEqual(['unseen']);
+  });
+
+  it.each([30, 5000])('deletes its older value after %i writes that only a lost coordinator has', async (count) => {
+    const { first, extend, cutOff, valuesAfterDelete } = await besideSibling();
+    await extend(40);
+    await cutOff([first]);
+    expect(await extend(count)).toBeLessThan(1000);
+    expect(await valuesAfterDelete()).toEqual(['unseen']);
+  });
+
+  it.each<[string, (i: number) => Fields]>([
+    ['fallbacks have acknowledged them', () => ({ w: 3 })],
+    ['they were retried', (i) => ({ idempotencyKey: `${i}` })],
+  ])('also does so if %s', async (_, fields) => {
+    const { first, others, extend, cutOff, valuesAfterDelete } = await besideSibling();
+    await extend(5);
+    await cutOff([first, ...others]);
+    await extend(40, [first], fields);
+    expect(await valuesAfterDelete()).toEqual(['unseen']);
+  });
+
+  it('gets a short context again once the owners are back', async () => {
+    const { first, extend, cutOff } = await besideSibling();
+    await cutOff([first]);
+    expect(await extend(300)).toBeGreaterThan(500);
+    await cutOff([]);
+    await extend(5);
+    expect(await extend(5)).toBeLessThan(200);
+  });
+});
+
 describe('at an owner whose clock has many gaps (short-contexts)', () => {
   /** The first owner has missed every other write. The third has missed that `new` has replaced `old`. */
   async function withGaps() {

@@ -19,6 +19,8 @@ type Written = Extract<Answer, { kind: 'written' }>;
 interface Due {
   written: DotSet;
   covered: DotSet;
+  /** Earlier writes whose contexts were passed on to these, from write to write. */
+  chained: DotSet;
 }
 
 /**
@@ -31,6 +33,8 @@ interface Due {
  * 4. Rule quorums-intersect, strict quorums: a read that begins after a write was acknowledged, with `r + w > n`, shows
  *    it or what covered it, unless all owners that had it have lost their folders before a fallback could give it back.
  * 5. Nothing that an acknowledged write covered is shown by such a read (no resurrection), unless it is as in 4.
+ * 6. If such a read has reached a majority, it shows no earlier value of that write's chain either, whatever the
+ *    contexts on the way have left out (rule short-contexts).
  */
 export function checkReads(simulation: Simulation): void {
   for (const key of simulation.history.keys()) new ReadsOfKey(simulation, key).check();
@@ -40,6 +44,8 @@ class ReadsOfKey {
   private readonly requests: readonly Request[];
   private readonly events: readonly WriteEvent[];
   private readonly coverable: ReadonlyMap<string, number>;
+  /** By the context that a write has returned: the dots of that write and of its chain. */
+  private readonly chains = new Map<DotSet, DotSet>();
 
   constructor(
     private readonly simulation: Simulation,
@@ -153,6 +159,7 @@ class ReadsOfKey {
     const due = Array.from({ length: this.simulation.machines.length + 1 }, () => ({
       written: EMPTY_DOTS,
       covered: EMPTY_DOTS,
+      chained: EMPTY_DOTS,
     }));
     let next = 0;
     for (const read of reads.sort((a, b) => a.invokedMs - b.invokedMs)) {
@@ -176,12 +183,15 @@ class ReadsOfKey {
       return this.simulation.tally.excused('strict quorum', 'all owners with the write lost their folders');
     const own = dotSetOf(events.map(({ dot }) => dot));
     const covered = subtract(answer.context, own);
+    const chained = (request.sent && this.chains.get(request.sent)) ?? EMPTY_DOTS;
+    this.chains.set(answer.context, union(chained, own));
     for (let owners = 1; owners <= answer.due; owners++) {
       const before = due[owners];
       if (before === undefined) continue;
       before.written = union(before.written, own);
       // A delete's own dot names no value: counting it as covered does no harm.
       before.covered = union(before.covered, covered);
+      before.chained = union(before.chained, chained);
     }
   }
 
@@ -196,7 +206,7 @@ class ReadsOfKey {
   }
 
   /** `due`: what was acknowledged by enough owners for this read to meet one of them. */
-  private checkDue(read: Request, { siblings, context }: Read, due: Due | undefined): void {
+  private checkDue(read: Request, { siblings, context, owners, n }: Read, due: Due | undefined): void {
     if (due === undefined) return;
     this.simulation.tally.judged('strict quorum');
     if (!isSubset(due.written, context)) {
@@ -204,7 +214,7 @@ class ReadsOfKey {
       const names = missed.map(({ dot, operation }) => `#${operation} (${formatDot(dot)})`);
       this.report('strict quorum', read, `misses ${names.join(', ')}, acknowledged before`);
     }
-    const back = siblings.find(({ dot }) => hasDot(due.covered, dot));
+    const back = siblings.find(({ dot }) => hasDot(due.covered, dot) || (owners > n / 2 && hasDot(due.chained, dot)));
     if (back !== undefined)
       this.report('resurrection', read, `shows ${back.value}, which an acknowledged write had covered before`);
   }

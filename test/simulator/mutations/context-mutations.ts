@@ -52,6 +52,15 @@ export const CONTEXT_MUTATIONS: readonly Mutation[] = [
     seedsMax: 40,
   },
   {
+    ...OF_WRITES,
+    name: "a write's context leaves out what only its coordinator has replaced",
+    find: 'union(needed, unconfirmed)',
+    replace: 'needed',
+    features: ['chains'],
+    checkers: ['resurrection'],
+    seedsMax: 30,
+  },
+  {
     name: 'a read returns all gaps of one owner',
     rule: 'short-contexts',
     file: 'coordinator/read/read-machine.js',

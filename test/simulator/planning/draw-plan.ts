@@ -10,6 +10,7 @@ import { withSessions, withSessionsAcrossAbsences } from '../workloads/settings/
 import { drawBucketOperations } from '../workloads/special-buckets.ts';
 import { drawTypedOperations } from '../workloads/typed-operations.ts';
 import { roll } from '../world/chance.ts';
+import { withChains } from './chain-plan.ts';
 import { withCollections, withQuota, withSlowReaders } from './collection-plan.ts';
 import { drawFaults } from './draw-faults.ts';
 import { withHosts } from './draw-hosts.ts';
@@ -48,8 +49,9 @@ const WORKLOADS: Additions = {
   churn: (plan) => ({ ...plan, shape: withSteadyClocks(plan.shape), waves: drawWaves(plan) }),
 };
 
-/** These rearrange the requests and faults that are there. */
+/** These extend or rearrange the requests and faults that are there. */
 const REARRANGEMENTS: Additions = {
+  chains: withChains,
   hosts: withHosts,
   'member-changes': withMemberChanges,
   backups: withBackups,

@@ -20,6 +20,8 @@ const WORKLOADS = {
   crdts: 0.25,
   linearizable: 0.4,
   redis: 0.2,
+  /** Long chains of writes that pass on their contexts, and whose coordinator is lost. */
+  chains: 0.06,
   churn: 0.06,
   collections: 0.1,
   /** The buckets of `keys`, `special-buckets`, `crdts` and `linearizable` have partition keys. Adds `listings`. */
