@@ -117,7 +117,10 @@ export class PartitionPull implements Pull {
       if (reply.kind === 'unknown') return this.compare();
       if (reply.keys.length === 0) return;
       this.job.beginStep();
-      if (this.opensGaps(reply.keys, reply.causalClock, runsBefore)) this.replica.deferredDots.begin(reply.causalClock);
+      const { deferredDots } = this.replica;
+      // The test for gaps copies the whole clock, so it is not repeated once dots are deferred.
+      if (deferredDots.exist || this.opensGaps(reply.keys, reply.causalClock, runsBefore))
+        deferredDots.begin(reply.causalClock);
       const damage = this.mergeKeys(reply.keys, reply.causalClock);
       // Keys that were not merged come again in the next reply, so the pull ends if they are all or the disk is full.
       if (damage !== undefined && (damage.keys === reply.keys.length || damage.error.code === 'disk-full'))
