@@ -158,6 +158,12 @@ export interface MetaChange {
   readonly value: Uint8Array | undefined;
 }
 
+export interface MetaPage {
+  readonly keys: readonly string[];
+  /** The next page begins after this key. Undefined if there is none. */
+  readonly resumeAfter: string | undefined;
+}
+
 /**
  * The purpose of a change, which decides how much of the reserved disk space it may use. Each leaves some to the next,
  * and the last leaves some to deletes.
@@ -263,8 +269,8 @@ export interface Store {
   metaWithPrefix(prefix: string): readonly { readonly key: string; readonly value: Uint8Array }[];
   /** Visits the same records one by one in any order, to save memory. A damaged one has no value. */
   visitMeta(prefix: string, visit: (key: string, value: Uint8Array | undefined) => void): void;
-  /** The first `limit` keys with `prefix` after `after`, in byte order. Deleted records do not slow this down. */
-  metaAfter(prefix: string, after: string, limit: number): readonly string[];
+  /** Up to `limit` keys with `prefix` after `after`, in byte order. A page ends early among many deleted records. */
+  metaAfter(prefix: string, after: string, limit: number): MetaPage;
   /** Applies all changes atomically. */
   applyMeta(changes: readonly MetaChange[]): Sequence;
 

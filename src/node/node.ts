@@ -71,6 +71,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     promises: features.linearizable.promises,
     hlc: replica.hlc,
     handoff: repair.handoff,
+    expiry: repair.expiry,
     recovery: replica.recovery,
     backups: features.backups,
     redis: features.redis,

@@ -1,5 +1,5 @@
 import { StoreError } from '../contracts/errors.ts';
-import type { OutlineScan, Sequence, StoredObject } from '../contracts/ports.ts';
+import type { MetaPage, OutlineScan, Sequence, StoredObject } from '../contracts/ports.ts';
 import { type DotSet, union } from '../core/causality/dot-set.ts';
 import type { ObjectKey, Partition } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
@@ -39,6 +39,9 @@ import {
   valueBounds,
 } from './state/state-format.ts';
 import type { StoreLimits } from './store-options.ts';
+
+/** A scan passes each record that was deleted since the last checkpoint, and a sweep deletes tens of thousands. */
+const DELETED_PER_PAGE_MAX = 512;
 
 export interface ScanMode {
   readonly form: 'objects' | 'outlines';
@@ -309,16 +312,18 @@ export class Contents {
   }
 
   /** As `Store.metaAfter`. It reads nothing beyond the records that it returns. */
-  metaAfter(prefix: string, after: string, limit: number): readonly string[] {
-    const found: string[] = [];
+  metaAfter(prefix: string, after: string, limit: number): MetaPage {
+    const keys: string[] = [];
+    let deleted = 0;
     const recent = this.active.metaAfter(after);
     const older = this.frozen?.metaAfter(after) ?? [];
     for (const { key, entry } of mergeSorted(recent, mergeSorted(older, this.storedMeta(prefix, after)))) {
       if (!key.startsWith(prefix)) break;
-      if (!entry.isRemoved) found.push(key);
-      if (found.length === limit) break;
+      if (entry.isRemoved) deleted++;
+      else keys.push(key);
+      if (keys.length === limit || deleted === DELETED_PER_PAGE_MAX) return { keys, resumeAfter: key };
     }
-    return found;
+    return { keys, resumeAfter: undefined };
   }
 
   private *storedMeta(prefix: string, after: string): Generator<KeyedEntry<string>, void> {

@@ -7,6 +7,7 @@ import {
   type LoggedWrite,
   type LostKeys,
   type MetaChange,
+  type MetaPage,
   type OutlineScan,
   type Recount,
   type Sequence,
@@ -180,7 +181,7 @@ export class StorageEngine implements Store, WatchedStore {
     this.contents.visitMeta(prefix, visit);
   }
 
-  metaAfter(prefix: string, after: string, limit: number): readonly string[] {
+  metaAfter(prefix: string, after: string, limit: number): MetaPage {
     return this.contents.metaAfter(prefix, after, limit);
   }
 

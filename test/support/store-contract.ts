@@ -303,9 +303,9 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
       store.applyMeta(['d/1', 'd/2', 'd/4', 'e'].map((name) => put(name)));
       await world.settled();
       store.applyMeta([put('d/3'), put('d/2', false), put('d/5'), put('c')]);
-      expect(store.metaAfter('d/', 'd/', 10)).toEqual(['d/1', 'd/3', 'd/4', 'd/5']);
-      expect(store.metaAfter('d/', 'd/1', 2)).toEqual(['d/3', 'd/4']);
-      expect(store.metaAfter('d/', 'd/5', 2)).toEqual([]);
+      expect(store.metaAfter('d/', 'd/', 10)).toEqual({ keys: ['d/1', 'd/3', 'd/4', 'd/5'] });
+      expect(store.metaAfter('d/', 'd/1', 2)).toEqual({ keys: ['d/3', 'd/4'], resumeAfter: 'd/4' });
+      expect(store.metaAfter('d/', 'd/5', 2)).toEqual({ keys: [] });
     });
 
     it('counts what it does', async () => {

@@ -40,7 +40,7 @@ export const SUITES: readonly Suite[] = [
     tier: 'ci',
     isSerial: true,
     paths: [
-      ...inFolder('cluster/http', 'bad-requests.', 'closing.', 'listing.', 'openapi.', 'secrecy.'),
+      ...inFolder('cluster/http', 'bad-requests.', 'closing.', 'openapi.', 'secrecy.'),
       ...inFolder('cluster/redis', 'redis-comparison.', 'redis-pubsub-comparison.'),
       ...inFolder('cluster/membership', 'joining.', 'life.'),
       ...inFolder('cluster/upgrades', 'released-data.', 'rolling-upgrade.'),
@@ -53,6 +53,7 @@ export const SUITES: readonly Suite[] = [
     paths: [
       ...inFolder('simulations', 'data-centres.', 'false-alarms.', 'mutations.', 'one-client.'),
       'test/simulator/command.',
+      'test/costs/outage-costs.',
     ],
     reads: ['test/simulator/plans/'],
   },

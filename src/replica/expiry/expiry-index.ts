@@ -1,4 +1,4 @@
-import type { Store } from '../../contracts/ports.ts';
+import type { MetaPage, Store } from '../../contracts/ports.ts';
 import type { Container } from '../../core/causality/container.ts';
 import { difference, NO_SIBLINGS, type Sibling, type Siblings } from '../../core/causality/sibling-list.ts';
 import { timestampMs } from '../../core/causality/timestamp.ts';
@@ -112,23 +112,32 @@ export class ExpiryIndex {
   /** All entries that are due and may have a value, without moving a cursor. Errors: storage-failed. */
   *dueBy(nowMs: number): Generator<DueKey, void> {
     for (let after: string | undefined = DUE; after !== undefined; ) {
-      const records: readonly string[] = this.store.metaAfter(DUE, after, READ_ENTRIES);
-      for (const entry of records.map(parse)) {
+      const page: MetaPage = this.store.metaAfter(DUE, after, READ_ENTRIES);
+      for (const entry of page.keys.map(parse)) {
         if (entry.dueMs > nowMs) return;
         yield entry;
       }
-      after = records[READ_ENTRIES - 1];
+      after = page.resumeAfter;
     }
   }
 
-  /** The next keys that were due by `untilMs`: at most `limit`, the earliest first. Errors: storage-failed. */
+  /**
+   * The next keys that were due by `untilMs`: at most `limit`, the earliest first. However few they are, more may follow
+   * until the cursor's `nextMs` is past that time. Errors: storage-failed.
+   */
   next(cursor: IndexCursor, untilMs: number, limit: number): readonly DueKey[] {
     if (untilMs < cursor.nextMs) return [];
-    const following = this.store.metaAfter(cursor.prefix, cursor.lastRecord, limit).map(parse);
+    const { keys, resumeAfter } = this.store.metaAfter(cursor.prefix, cursor.lastRecord, limit);
+    const following = keys.map(parse);
     const due = following.filter(({ dueMs }) => dueMs <= untilMs);
-    cursor.lastRecord = due.at(-1)?.record ?? cursor.lastRecord;
-    if (following.length < limit || due.length < following.length)
-      cursor.nextMs = following[due.length]?.dueMs ?? Number.POSITIVE_INFINITY;
+    const later = following[due.length];
+    if (later === undefined && resumeAfter !== undefined) {
+      cursor.lastRecord = resumeAfter;
+      cursor.nextMs = parse(resumeAfter).dueMs;
+    } else {
+      cursor.lastRecord = due.at(-1)?.record ?? cursor.lastRecord;
+      cursor.nextMs = later?.dueMs ?? Number.POSITIVE_INFINITY;
+    }
     this.returned = new Set(due.map(({ record }) => record));
     return due;
   }

@@ -198,3 +198,16 @@ it('keeps one entry for a key that has to stay, however often its partition is s
   expiry.stop();
   expect([...store.metaWithPrefix('due/'), ...store.metaWithPrefix('kept/')]).toHaveLength(1);
 });
+
+it('passes many removed entries in several steps, and misses no entry behind or among them', async () => {
+  const { store } = await openTestStore();
+  const index = new ExpiryIndex(store);
+  for (let ms = 1; ms <= 2000; ms++) index.add(p1, key('k'), ms);
+  index.remove(index.next(index.dueCursor, 1999, 2000));
+  const step = () => index.next(index.retryCursor, 2000, 10).map(({ dueMs }) => dueMs);
+  expect(step()).toEqual([]);
+  index.add(p1, key('late'), 100);
+  const found: number[] = [];
+  while (index.retryCursor.nextMs <= 2000) found.push(...step());
+  expect(found).toEqual([100, 2000]);
+});

@@ -176,11 +176,14 @@ export class Expiry {
   /** As {@link Expiry.poll}. */
   private continueSweep(sweep: Sweep, keysMax: number): boolean {
     const { expiryIndex } = this;
-    const first = expiryIndex.next(expiryIndex.dueCursor, sweep.untilMs, keysMax);
+    const { dueCursor, retryCursor } = expiryIndex;
+    const first = expiryIndex.next(dueCursor, sweep.untilMs, keysMax);
+    const hasMoreDue = dueCursor.nextMs <= sweep.untilMs;
     this.wastedMs += this.dropAll(first, sweep, 'first');
-    const retries = expiryIndex.next(expiryIndex.retryCursor, sweep.untilMs - RETRY_MS_MIN, keysMax);
+    const retries = expiryIndex.next(retryCursor, sweep.untilMs - RETRY_MS_MIN, keysMax);
+    const hasMoreRetries = retryCursor.nextMs <= sweep.untilMs - RETRY_MS_MIN;
     this.wastedMs += this.dropAll(retries, sweep, 'retry');
-    return this.pollTombstones(sweep, keysMax) || Math.max(first.length, retries.length) === keysMax;
+    return this.pollTombstones(sweep, keysMax) || hasMoreDue || hasMoreRetries;
   }
 
   /** As {@link Expiry.poll}. Tombstones that must stay pause only their own queue. */
@@ -191,7 +194,7 @@ export class Expiry {
     const keys = expiryIndex.next(expiryIndex.tombstoneCursor, sweep.untilMs, keysMax);
     const wastedMs = this.dropAll(keys, sweep, 'retry');
     this.tombstonesPausedUntilMs = clock.monotonicMs() + pauseFor(wastedMs);
-    return keys.length === keysMax;
+    return expiryIndex.tombstoneCursor.nextMs <= sweep.untilMs;
   }
 
   /**

@@ -39,9 +39,9 @@ export class OutageEnd {
     const { retained, expiryIndex } = this.deps;
     this.probe(dueMs);
     if (this.pass === undefined) return false;
-    const keys = retained.keysAfter(this.pass.last, limit);
+    const { keys, resumeAfter } = retained.keysAfter(this.pass.last, limit);
     for (const { partition, key } of keys) expiryIndex.add(partition, key, Math.floor(dueMs));
-    this.pass = keys.length < limit ? undefined : { last: keys.at(-1) };
+    this.pass = resumeAfter && { last: resumeAfter };
     return this.pass !== undefined;
   }
 

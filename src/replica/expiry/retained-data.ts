@@ -31,6 +31,12 @@ export interface RetainedKey {
   readonly key: ObjectKey;
 }
 
+export interface RetainedPage {
+  readonly keys: readonly RetainedKey[];
+  /** Undefined on the last page. */
+  readonly resumeAfter: RetainedKey | undefined;
+}
+
 /** What one key retains. */
 interface Amount {
   /** All that a proof would let go. */
@@ -69,20 +75,21 @@ export class RetainedData {
   /** Continues the pass after a start with up to `limit` records. Returns whether more are left. Errors: storage-failed. */
   countNext(limit: number): boolean {
     if (this.countedThrough === undefined) return false;
-    const records = this.deps.store.metaAfter(RETAINED, this.countedThrough, limit);
+    const { keys: records, resumeAfter } = this.deps.store.metaAfter(RETAINED, this.countedThrough, limit);
     for (const record of records) {
       const { partition, key } = parse(record);
       this.add(partition, key, this.update(partition, key), 1);
       this.countedThrough = record;
     }
-    if (records.length < limit) this.countedThrough = undefined;
+    this.countedThrough = resumeAfter;
     return this.countedThrough !== undefined;
   }
 
   /** The next retained keys, in the order of their records. Errors: storage-failed. */
-  keysAfter(last: RetainedKey | undefined, limit: number): readonly RetainedKey[] {
+  keysAfter(last: RetainedKey | undefined, limit: number): RetainedPage {
     const after = last === undefined ? RETAINED : recordOf(last.partition, last.key);
-    return this.deps.store.metaAfter(RETAINED, after, limit).map(parse);
+    const { keys, resumeAfter } = this.deps.store.metaAfter(RETAINED, after, limit);
+    return { keys: keys.map(parse), resumeAfter: resumeAfter === undefined ? undefined : parse(resumeAfter) };
   }
 
   /** Records what the key retains now. A damaged key retains nothing. */

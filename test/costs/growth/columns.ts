@@ -14,6 +14,8 @@ export interface Column {
   readonly grow: Grow;
   /** Default: all. There are none where repair is held up. */
   readonly jobs?: readonly Job[];
+  /** Its keys keep the expiry sweep busy, which gets a row of its own. */
+  readonly hasSweep?: boolean;
 }
 
 const TTL_MS = 2000;
@@ -42,7 +44,7 @@ export const COLUMNS: Readonly<Record<string, Column>> = {
   'members, 3 coordinators': { size: 250, grow: members([N1, N2, N3]) },
   'deleted keys': { size: 100, grow: deadKeys(putOf, (key) => remove(key, { idempotencyKey: key })) },
   'expired values': { size: 100, grow: deadKeys((key) => ({ ...putOf(key), ttlMs: TTL_MS })) },
-  'expired counters': { size: 100, grow: deadKeys((key) => ({ ...incrementOf(key), ttlMs: TTL_MS })) },
+  'expired counters': { size: 200, grow: deadKeys((key) => ({ ...incrementOf(key), ttlMs: TTL_MS })), hasSweep: true },
   'missed deletes': { size: 100, grow: missedDeletes, jobs: [] },
   'other feeds': { size: 10, grow: otherFeeds, jobs: WITHOUT_RESTART },
 };

@@ -5,7 +5,7 @@ import { messageOf } from '../../../src/contracts/errors.ts';
 import { COLUMNS, type Column } from './columns.ts';
 import { readCommitted, writeCommitted } from './committed-counts.ts';
 import { COUNTS, type Counts, excessDrift, excessGrowth, factorOf, type Growth } from './counts.ts';
-import { JOB_ROWS, REQUEST_ROWS, seed } from './rows.ts';
+import { JOB_ROWS, REQUEST_ROWS, seed, sweep } from './rows.ts';
 import { Scene } from './scene.ts';
 import { visitedRanges } from './visited-ranges.ts';
 
@@ -16,9 +16,9 @@ export interface GrowthOptions {
   readonly rewrites: boolean;
 }
 
-const ROWS = { ...REQUEST_ROWS, ...JOB_ROWS };
+const ROWS = { sweep, ...REQUEST_ROWS, ...JOB_ROWS };
 /** Cells that still break the rule. They are printed, and must not exceed their committed counts. */
-const KNOWN_GROWTH = /^missed writes, comparison broken off: |^own writes: join$/;
+const KNOWN_GROWTH = /^missed writes, comparison broken off: |^own writes: join$|^missed deletes: add to map$/;
 const cellName = (column: string, row: string): string => `${column}: ${row}`;
 
 /** Returns the problems. */
@@ -70,7 +70,7 @@ async function countRows(column: Column, size: number, report: (problem: string)
   await column.grow(scene, size);
   const jobs = column.jobs?.map((job) => [job, JOB_ROWS[job]] as const) ?? Object.entries(JOB_ROWS);
   const rows = new Map<string, Counts>();
-  for (const [name, row] of [...Object.entries(REQUEST_ROWS), ...jobs]) {
+  for (const [name, row] of [...Object.entries({ ...(column.hasSweep && { sweep }), ...REQUEST_ROWS }), ...jobs]) {
     try {
       rows.set(name, await row(scene));
     } catch (error) {

@@ -11,6 +11,8 @@ type Row = (scene: Scene) => Promise<Counts>;
 
 export const VALUE = '0123456789';
 const PAGE = 20;
+/** Long enough for several retries of each key. */
+const SWEEP_MS = 30_000;
 const MISSED_KEYS = 100;
 /** A listing may pass dead keys, but not with a scan for every few. */
 const SCANS_PER_DEAD_KEY_MAX = 0.1;
@@ -56,6 +58,13 @@ export const REQUEST_ROWS: Readonly<Record<string, Row>> = {
 
 export const JOB_ROWS = { backup, return: nodeReturn, restart, join };
 export type Job = keyof typeof JOB_ROWS;
+
+/** Counts the retries of keys that cannot be dropped, and then stops the sweep until the restart: other rows would count it. */
+export async function sweep(scene: Scene): Promise<Counts> {
+  const counts = await measure(scene, () => scene.cluster.pass(SWEEP_MS).then(() => [{ keys: scene.deadKeys }]));
+  for (const { expiry } of scene.cluster.nodes.values()) expiry.stop();
+  return counts;
+}
 
 function gets(options: Partial<GetRequest>): Row {
   return (scene) =>

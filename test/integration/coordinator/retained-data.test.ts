@@ -96,13 +96,19 @@ describe('what a member that is down retains', () => {
     expect([retainedKeys(), objects(), await report()]).toEqual([0, 0, []]);
     for (const id of running()) {
       expect(cluster.node(id).retention()).toEqual({ keys: 0, bytes: 0, members: [] });
-      expect(cluster.store(id).metaAfter('retained/', 'retained/', 1)).toEqual([]);
+      expect(cluster.store(id).metaWithPrefix('retained/')).toEqual([]);
     }
   }
 
   it('costs no more retries as the outage goes on', async () => {
     await retain();
-    const retries = () => running().flatMap((id) => cluster.store(id).metaAfter('kept/', 'kept/', 100));
+    const retries = () =>
+      running().flatMap((id) =>
+        cluster
+          .store(id)
+          .metaWithPrefix('kept/')
+          .map(({ key }) => key),
+      );
     const before = retries();
     await cluster.pass(700_000);
     expect([retries(), before.length > 0]).toEqual([before, true]);

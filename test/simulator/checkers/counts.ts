@@ -53,7 +53,12 @@ function checkRetained(simulation: Simulation): void {
   for (const { id, node, isLost } of simulation.machines) {
     if (node === undefined || isLost) continue;
     const { retained } = node.replicas;
-    const records = retained.keysAfter(undefined, Infinity).length;
+    let page = retained.keysAfter(undefined, Infinity);
+    let records = page.keys.length;
+    while (page.resumeAfter !== undefined) {
+      page = retained.keysAfter(page.resumeAfter, Infinity);
+      records += page.keys.length;
+    }
     if (records !== retained.keys)
       simulation.violated('counts', `${id} counts ${retained.keys} retained keys, but has ${records} records`);
   }

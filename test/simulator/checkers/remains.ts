@@ -118,9 +118,10 @@ function staleDueKeys(objects: ReturnType<typeof objectsAt>, store: Store, nowMs
   const isNeeded = ({ key, dueMs }: DueKey): boolean =>
     isTyped(key) || crdts.has(key) || ends.has(`${dueMs} ${key}`) || (dueMs > nowMs && dueMs < nowMs + AGAIN_MS);
   const index = new ExpiryIndex(store);
-  return [index.dueCursor, index.tombstoneCursor]
-    .flatMap((cursor) => index.next(cursor, Number.POSITIVE_INFINITY, ALL))
-    .filter((one) => !isNeeded(one));
+  const pages: (readonly DueKey[])[] = [];
+  for (const cursor of [index.dueCursor, index.tombstoneCursor])
+    while (Number.isFinite(cursor.nextMs)) pages.push(index.next(cursor, Number.POSITIVE_INFINITY, ALL));
+  return pages.flat().filter((one) => !isNeeded(one));
 }
 
 /**

@@ -2,6 +2,7 @@ import { StoreError } from '../../../src/contracts/errors.ts';
 import type {
   Durability,
   MetaChange,
+  MetaPage,
   OutlineScan,
   Sequence,
   Store,
@@ -244,7 +245,7 @@ export class ObservedStore implements Store {
     this.inner.visitMeta(prefix, visit);
   }
 
-  metaAfter(prefix: string, after: string, limit: number): readonly string[] {
+  metaAfter(prefix: string, after: string, limit: number): MetaPage {
     return this.inner.metaAfter(prefix, after, limit);
   }
 

@@ -28,6 +28,8 @@ export interface ChunkStoreDeps {
 /** The full chunks of receipts on this node's disk, until they expire. They stay if their key moves to other owners. */
 export class ChunkStore {
   private readonly sweeper: PeriodicTask;
+  /** The record after which the sweep continues. */
+  private sweptThrough = PREFIX;
 
   constructor(private readonly deps: ChunkStoreDeps) {
     this.sweeper = new PeriodicTask(deps.clock, () => this.sweep());
@@ -67,9 +69,12 @@ export class ChunkStore {
     const end = timePrefix(timestampAt(Math.max(0, peerClocks.nowMs() - RECEIPTS_MS - GRACE_MS)));
     this.sweeper.runAfter(SWEEP_MS);
     try {
-      const expired = store.metaAfter(PREFIX, PREFIX, SWEPT_AT_ONCE).filter((record) => record < end);
+      const { keys, resumeAfter } = store.metaAfter(PREFIX, this.sweptThrough, SWEPT_AT_ONCE);
+      const expired = keys.filter((record) => record < end);
       if (expired.length > 0) store.applyMeta(expired.map((key) => ({ key, value: undefined })));
-      if (expired.length === SWEPT_AT_ONCE) this.sweeper.runAfter(SWEEP_PAUSE_MS);
+      const hasMore = resumeAfter !== undefined && resumeAfter < end;
+      this.sweptThrough = hasMore ? resumeAfter : PREFIX;
+      if (hasMore) this.sweeper.runAfter(SWEEP_PAUSE_MS);
     } catch (error) {
       rethrowIfBug(error);
       logger.warn({ reason: error.message }, 'expired receipts cannot be deleted');
