@@ -1,3 +1,4 @@
+import { parseExact, stringifyExact } from '../core/text/exact-json.ts';
 import type { CrdtType } from '../core/versions/version.ts';
 import { Bucket } from './bucket.ts';
 import {
@@ -35,10 +36,10 @@ import { keptOptions } from './kept-options.ts';
 import {
   type BatchItem,
   type BatchResult,
-  batchBody,
   batchResults,
   checkItems,
   deleteItem,
+  encodeBatch,
   putItem,
   type SentItem,
   sentItem,
@@ -278,7 +279,7 @@ export class QuorateClient extends ClusterAdmin {
           // Writes in a batch return no value.
           if (this.batcher === undefined || returnsValue || isAlone(name)) return alone(name);
           // The same as in a single request, whose operation is JSON.
-          const sent = { type, operation: JSON.parse(JSON.stringify(operation)) };
+          const sent = { type, operation: parseExact(stringifyExact(operation)) as object };
           const item = updateItem(key, sent, { ...options, ...name });
           const written = await this.batchWrite(bucket, item, { ...options, ...name }, () => alone(name));
           return withoutContent({ kind: 'missing', ...written }, path);
@@ -353,8 +354,7 @@ export class QuorateClient extends ClusterAdmin {
       query: { r, pr, w, pw, sloppy, ttl },
       timeoutMs,
       signal,
-      headers: { 'content-type': 'application/msgpack' },
-      body: batchBody(items),
+      ...encodeBatch(items),
       use: this.useOf(bucket, items),
       isRead,
       hedgeAs: isRead ? 'batch-read' : undefined,

@@ -1,6 +1,7 @@
 import { types } from 'node:util';
 import { messageOf } from '../contracts/errors.ts';
 import { isWellFormed } from '../core/bytes.ts';
+import { ExactNumber, stringifyExact } from '../core/text/exact-json.ts';
 import { badArgument, ClientError } from './client-error.ts';
 
 /**
@@ -74,7 +75,7 @@ function textBytes(text: string): Uint8Array {
 }
 
 function jsonOf(document: unknown): Uint8Array {
-  return Buffer.from(isPlain(document) ? JSON.stringify(document) : JSON.stringify(document, rejectLossy), 'utf8');
+  return Buffer.from(stringifyExact(document, isPlain(document) ? undefined : rejectLossy), 'utf8');
 }
 
 const PLAIN_LEVELS_MAX = 100;
@@ -90,7 +91,7 @@ function isPlain(value: unknown, levels = PLAIN_LEVELS_MAX): boolean {
     return true;
   }
   const prototype: unknown = Object.getPrototypeOf(value);
-  if (prototype !== Object.prototype && prototype !== null) return false;
+  if (prototype !== Object.prototype && prototype !== null) return value instanceof ExactNumber;
   for (const name in value) {
     const field = (value as Readonly<Record<string, unknown>>)[name];
     if (field !== undefined && !isPlain(field, levels - 1)) return false;

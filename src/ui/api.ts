@@ -1,4 +1,5 @@
 import { describeMissingNodes, messageOf } from '../contracts/errors.ts';
+import { stringifyExact } from '../core/text/exact-json.ts';
 import { signal as shared } from './signal.ts';
 import { token, tokenPrompt } from './token.ts';
 
@@ -66,7 +67,7 @@ export async function getJson<T>(path: string, asked: RequestOptions = {}): Prom
 }
 
 export async function sendJson(method: 'PUT' | 'POST', path: string, body: unknown): Promise<Response> {
-  return request(path, { method, headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) });
+  return request(path, { method, headers: { 'Content-Type': 'application/json' }, body: stringifyExact(body) });
 }
 
 async function problemOf(response: Response): Promise<Problem> {

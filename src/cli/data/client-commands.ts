@@ -5,6 +5,7 @@ import type { PutOptions, ReadOptions, TouchOptions } from '../../client/call-op
 import { ClientError } from '../../client/client-error.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 import type { ReadResult, WriteResult } from '../../client/results.ts';
+import { stringifyExact } from '../../core/text/exact-json.ts';
 import { EXIT, type ExitWith } from '../exit-codes.ts';
 import { load } from '../load/load-command.ts';
 import { count, encoding, levelFrom, metaEntry, timeoutMs, trueOrFalse, ttl } from '../option-values.ts';
@@ -150,7 +151,7 @@ async function get(bucket: string, key: string, options: ReadOptions & KeyOption
   const { url, json, showContext, timeout, ...call } = options;
   const result = await clientOf({ url }).get(bucket, key, { ...call, timeoutMs: timeout });
   if (showContext) say(`context: ${result.context}`);
-  if (json || result.kind === 'siblings') await print(`${JSON.stringify(readDocument(result))}\n`);
+  if (json || result.kind === 'siblings') await print(`${stringifyExact(readDocument(result))}\n`);
   else if (result.kind === 'value') await print(result.value);
   else say(`${bucket}/${key} does not exist`);
   return { value: EXIT.ok, siblings: EXIT.siblings, missing: EXIT.notFound }[result.kind];

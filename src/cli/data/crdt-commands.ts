@@ -4,6 +4,7 @@ import type { Command } from 'commander';
 import type { PutOptions, ReadOptions } from '../../client/call-options.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { CRDT_RULES } from '../../core/crdt/crdt-rules.ts';
+import { isJsonObject, parseExact } from '../../core/text/exact-json.ts';
 import type { CrdtType } from '../../core/versions/version.ts';
 import { EXIT, type ExitWith } from '../exit-codes.ts';
 import { expecting, levelFrom, timeoutMs, ttl } from '../option-values.ts';
@@ -97,8 +98,8 @@ const wholeNumber = expecting('a whole number, at most 2^53-1 either way', (text
 
 const jsonObject = expecting('a JSON object', (text): object | undefined => {
   try {
-    const value: unknown = JSON.parse(text);
-    return typeof value === 'object' && value !== null && !Array.isArray(value) ? value : undefined;
+    const value = parseExact(text);
+    return isJsonObject(value) ? value : undefined;
   } catch {
     return undefined;
   }

@@ -1,9 +1,9 @@
 import type { Sibling } from '../../client/results.ts';
 import { FatalError } from '../../contracts/errors.ts';
 import { bufferOf } from '../../core/bytes.ts';
+import { isJsonObject, parseExact, stringifyExact } from '../../core/text/exact-json.ts';
 import { writeAtomically } from '../../storage/atomic-file.ts';
 import { EXIT } from '../exit-codes.ts';
-import { exactJson } from '../load/dump-line.ts';
 import { rateText } from '../progress.ts';
 import { clientOf, type UrlOptions } from '../remote-command.ts';
 import { forTerminal, LiveLines, print, say } from '../terminal.ts';
@@ -107,7 +107,7 @@ async function dumpTable(bucket: string, { url, prefix }: DumpOptions, write: Wr
     const fields = fieldsOf(siblings);
     if (fields === undefined) continue;
     for (const name of Object.keys(fields)) columns.add(name);
-    keyColumns = (keyColumns ?? Object.keys(fields)).filter((name) => cellOf(fields[name]) === key);
+    keyColumns = (keyColumns ?? Object.keys(fields)).filter((name) => cellOf(fields, name) === key);
   }
   // The objects from `load --key` contain the key in one of their fields.
   const hasKeys = keyColumns !== undefined && keyColumns.length > 0;
@@ -122,7 +122,7 @@ async function dumpTable(bucket: string, { url, prefix }: DumpOptions, write: Wr
       if (left++ < NAMED_MAX) say(`${forTerminal(key)}: ${kindOf(siblings)} cannot be exported to a table`);
       continue;
     }
-    const cells = names.map((name) => cellOf(fields[name]));
+    const cells = names.map((name) => cellOf(fields, name));
     rows.push(rowOf(key, cells));
     if (rows.length < ROWS_PER_WRITE) continue;
     if (!(await write(rows.join('')))) return EXIT.ok;
@@ -148,17 +148,18 @@ function fieldsOf([only, ...others]: readonly Sibling[]): Fields | undefined {
     return undefined;
   }
   try {
-    const document = exactJson(text);
-    if (typeof document === 'object' && document !== null && !Array.isArray(document)) return document as Fields;
+    const document = parseExact(text);
+    if (isJsonObject(document)) return document;
   } catch {
     // It is plain text.
   }
   return { value: text };
 }
 
-function cellOf(value: unknown): string {
+function cellOf(fields: Fields, name: string): string {
+  const value = Object.hasOwn(fields, name) ? fields[name] : undefined;
   if (value === undefined || value === null) return '';
-  return typeof value === 'object' ? JSON.stringify(value) : String(value);
+  return typeof value === 'object' ? stringifyExact(value) : String(value);
 }
 
 /** Also quotes semicolons, which some spreadsheets take for separators, and outer spaces, which would be lost. */

@@ -2,11 +2,13 @@ import type { ListOptions } from '../../client/call-options.ts';
 import type { FeedEvent } from '../../client/many-keys/change-feed.ts';
 import type { ListedEntry } from '../../client/many-keys/listing.ts';
 import type { Sibling } from '../../client/results.ts';
+import { stringifyExact } from '../../core/text/exact-json.ts';
 import { jsonValue } from '../../encoding/json-value.ts';
 import { EXIT } from '../exit-codes.ts';
 import { onStopSignal } from '../process-signals.ts';
 import { clientOf, type UrlOptions } from '../remote-command.ts';
 import { forTerminal, print, say } from '../terminal.ts';
+import { exactOperation } from './exact-operation.ts';
 
 export interface ListCommandOptions extends Omit<ListOptions, 'cursor' | 'timeoutMs'>, Pick<UrlOptions, 'url'> {
   readonly timeout?: number;
@@ -48,13 +50,13 @@ export function exitCodeOf(isComplete: boolean): number {
 }
 
 function entryDocument({ siblings, ...rest }: ListedEntry): string {
-  return JSON.stringify({ ...rest, siblings: siblings.map(versionDocument) });
+  return stringifyExact({ ...rest, siblings: siblings.map(versionDocument) });
 }
 
-export function versionDocument(version: Pick<Sibling, 'value' | 'tooLarge'>): object {
+export function versionDocument(version: Pick<Sibling, 'value' | 'tooLarge' | 'type' | 'operation'>): object {
   if (version.tooLarge !== undefined) return version;
   const { value, ...rest } = version;
-  return { ...rest, ...jsonValue(value) };
+  return { ...rest, ...(rest.operation && { operation: exactOperation(version) }), ...jsonValue(value) };
 }
 
 interface ChangesCommandOptions extends Pick<UrlOptions, 'url'> {
@@ -90,5 +92,5 @@ function lineOf(event: Exclude<FeedEvent, { kind: 'interrupted' }>, keysOnly: bo
   if (event.kind !== 'change') return JSON.stringify({ [event.kind]: event.part });
   const { key, part, context, etag, siblings, deleted } = event;
   const state = keysOnly ? (deleted ? { deleted } : {}) : { siblings: siblings.map(versionDocument) };
-  return JSON.stringify({ key, part, context, etag, ...state });
+  return stringifyExact({ key, part, context, etag, ...state });
 }

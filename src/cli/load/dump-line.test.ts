@@ -62,10 +62,6 @@ describe('a line', () => {
     const numbers = [Number.MAX_SAFE_INTEGER, 2 ** 70, 1e300, 12345678901234567000, 0.125];
     const json = { numbers, text: '12345678901234567890' };
     expect(read({ key: 'a', json })).toEqual({ key: 'a', versions: [{ value: { json } }] });
-    expect(read('{"key":"a","json":[1000000000000000000000000,1.00000000000000000000]}')).toEqual({
-      key: 'a',
-      versions: [{ value: { json: [1e24, 1] } }],
-    });
   });
 
   it('may begin with a byte order mark', () => {
@@ -81,10 +77,7 @@ describe('a line', () => {
 
 test.each<[string | object, string]>([
   ['{"key":', 'not valid JSON'],
-  [
-    '{"key":"a\\"1","json":{"id":-12345678901234567890}}',
-    'the number -12345678901234567890 would become -12345678901234567000: write it as text',
-  ],
+  ['{"key":"a","value":"v","meta":1.0}', 'expected an object'],
   ['[]', 'expected an object'],
   [{ value: 'v' }, 'expected a field "key"'],
   [{ key: 7, value: 'v' }, 'expected a field "key"'],

@@ -6,8 +6,10 @@ import type { StoredValue } from '../../client/stored-value.ts';
 import { messageOf } from '../../contracts/errors.ts';
 import { isWellFormed } from '../../core/bytes.ts';
 import { CRDT_RULES } from '../../core/crdt/crdt-rules.ts';
+import { ExactNumber, isJsonObject, parseExact, rounded, stringifyExact } from '../../core/text/exact-json.ts';
 import { CRDT_TYPES, type CrdtType } from '../../core/versions/version.ts';
 import { decodeBase64 } from '../../encoding/json-value.ts';
+import { exactOperation } from '../data/exact-operation.ts';
 
 export interface DumpedKey {
   readonly key: string;
@@ -73,8 +75,6 @@ export function readDumpLine(line: Uint8Array): DumpedKey | undefined {
   const { key, siblings, ...version } = fields;
   if (key === undefined) throw new NoKeyError(Object.keys(fields));
   if (typeof key !== 'string') throw new Error('expected a field "key" with text');
-  for (const { number } of roundedNumbers(text))
-    throw new Error(`the number ${number} would become ${Number(number)}: write it as text`);
   if (siblings === undefined && 'piece' in version) return { key, versions: [], piece: pieceOf(version) };
   if (siblings === undefined) return { key, ...contentOf([version]) };
   if (!Array.isArray(siblings) || siblings.length === 0) throw new Error('siblings: expected a list of values');
@@ -84,8 +84,11 @@ export function readDumpLine(line: Uint8Array): DumpedKey | undefined {
 
 /** A stored key, as its line in a dump would be parsed. */
 export function dumpedKeyOf({ key, siblings }: ListedEntry): DumpedKey {
-  for (const { type, operation = {}, expires = 'never' } of siblings)
-    if (type !== undefined) return { key, versions: [], merged: { type, operation, ttl: undefined, expires } };
+  for (const sibling of siblings) {
+    const { type, expires = 'never' } = sibling;
+    if (type !== undefined)
+      return { key, versions: [], merged: { type, operation: exactOperation(sibling), ttl: undefined, expires } };
+  }
   const versions = siblings.map(({ value, contentType, meta, expires = 'never' }) => {
     return { value, contentType, meta, ttl: undefined, expires };
   });
@@ -108,40 +111,23 @@ export function textOfLine(line: Uint8Array): string | undefined {
   return text.trim() === '' ? undefined : text.replace(/^\ufeff/, '');
 }
 
-export function parse(text: string): unknown {
+function parse(text: string): unknown {
   try {
-    return JSON.parse(text);
+    return parseExact(text);
   } catch (error) {
     throw new Error(`not valid JSON: ${messageOf(error)}`);
   }
 }
 
-/** Finds integers that JavaScript silently rounds, such as long ids. `json` must be valid. */
-export function* roundedNumbers(json: string): Generator<{ readonly number: string; readonly at: number }> {
-  const textOrNumber = /"|(?<![\d.])-?\d{16,}(?![\d.eE])/g;
-  for (let found = textOrNumber.exec(json); found !== null; found = textOrNumber.exec(json)) {
-    const [part] = found;
-    if (part === '"') {
-      let end = textOrNumber.lastIndex;
-      while (json[end] !== '"') end += json[end] === '\\' ? 2 : 1;
-      textOrNumber.lastIndex = end + 1;
-    } else if (digitsOf(part) !== digitsOf(String(Number(part)))) {
-      yield { number: part, at: found.index };
-    }
-  }
-}
-
-/** The significant digits of a number, without trailing zeros: `123` of `1.23e+30`. */
-const digitsOf = (number: string): string => number.replace(/e.*|\D/g, '').replace(/0+$/, '');
-
 function fieldsOf(document: unknown): Fields {
-  if (typeof document === 'object' && document !== null && !Array.isArray(document)) return document as Fields;
+  if (isJsonObject(document)) return document;
   throw new Error('expected an object, such as {"key":"a","value":"text"}');
 }
 
 function pieceOf(fields: Fields): DumpedPiece {
   rejectUnknown(fields, ['piece', 'last', 'contentType', 'json', 'ttl', 'expires']);
-  const { piece: number, last: isLast = false, json: members } = fields;
+  const { last: isLast = false, json: members } = fields;
+  const number = rounded(fields.piece);
   if (typeof number !== 'number' || !Number.isInteger(number) || number < 1)
     throw new Error('piece: expected its number, from 1');
   if (typeof isLast !== 'boolean') throw new Error('last: expected true or false');
@@ -220,50 +206,39 @@ function rejectUnknown(fields: Fields, known: readonly string[]): void {
 }
 
 /**
- * Stores any JSON object as a whole, under the string or integer in the field `name`. If JavaScript would round a
- * number in it, the original text of the object is stored. Undefined for a blank line. Errors: an Error that says what
- * is malformed.
+ * Stores any JSON object as a whole, under the string or integer in the field `name`. Undefined for a blank line.
+ * Errors: an Error that says what is malformed.
  */
 export function readObject(line: Uint8Array, name: string): DumpedKey | undefined {
   const text = textOfLine(line);
   if (text === undefined) return undefined;
   const document = parse(text);
-  if (typeof document !== 'object' || document === null || Array.isArray(document))
-    throw new Error(`expected an object with the field "${name}"`);
-  const rounded = [...roundedNumbers(text)];
-  const exact = rounded.length === 0 ? document : parse(withTexts(text, rounded));
-  const expiry = { meta: undefined, ttl: undefined, expires: undefined };
-  const content =
-    rounded.length === 0
-      ? { value: { json: document }, contentType: undefined }
-      : { value: text.trim(), contentType: 'application/json' };
-  return { key: keyOf(exact as Readonly<Record<string, unknown>>, name), versions: [{ ...content, ...expiry }] };
+  if (!isJsonObject(document)) throw new Error(`expected an object with the field "${name}"`);
+  const version = {
+    value: { json: document },
+    contentType: undefined,
+    meta: undefined,
+    ttl: undefined,
+    expires: undefined,
+  };
+  return { key: keyOf(document, name), versions: [version] };
 }
 
-function keyOf(fields: Readonly<Record<string, unknown>>, name: string): string {
+function keyOf(fields: Fields, name: string): string {
   const key = fields[name];
   if (key === undefined) {
     const found = Object.keys(fields).map((one) => `"${one}"`);
     throw new Error(`there is no field "${name}": the object has ${found.join(', ') || 'none'}`);
   }
   if (typeof key === 'string' && key !== '') return key;
-  if (Number.isSafeInteger(key)) return String(key);
-  throw new Error(`field "${name}": expected text or a whole number, and found ${JSON.stringify(key)}`);
+  const integer = typeof key === 'number' || key instanceof ExactNumber ? integerOf(key) : undefined;
+  if (integer !== undefined) return integer;
+  throw new Error(`field "${name}": expected text or a whole number, and found ${stringifyExact(key)}`);
 }
 
-/** Parses JSON, with strings in place of numbers that JavaScript would round. Throws if it is invalid. */
-export function exactJson(text: string): unknown {
-  const document = parse(text);
-  const rounded = [...roundedNumbers(text)];
-  return rounded.length === 0 ? document : parse(withTexts(text, rounded));
-}
-
-function withTexts(json: string, numbers: readonly { readonly number: string; readonly at: number }[]): string {
-  let end = 0;
-  const parts = numbers.map(({ number, at }) => {
-    const before = json.slice(end, at);
-    end = at + number.length;
-    return `${before}"${number}"`;
-  });
-  return `${parts.join('')}${json.slice(end)}`;
+/** The digits of a whole number. A safe integer may also be written as `7.0` or `1e3`. */
+function integerOf(number: number | ExactNumber): string | undefined {
+  const nearest = rounded(number);
+  if (Number.isSafeInteger(nearest) && (typeof number === 'number' || !number.isTooLong)) return String(nearest);
+  return /^-?\d+$/.exec(String(number))?.[0];
 }

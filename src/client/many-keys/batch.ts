@@ -1,4 +1,6 @@
 import { unpack } from 'msgpackr';
+import { bufferOf } from '../../core/bytes.ts';
+import { stringifyExact, trackRounding } from '../../core/text/exact-json.ts';
 import type { CrdtType } from '../../core/versions/version.ts';
 import { packDocument } from '../../encoding/message-pack.ts';
 import { checkConditions, expiryIn, namesOf, type PutOptions, RESULT_FIELDS, rejectUnknown } from '../call-options.ts';
@@ -6,7 +8,15 @@ import { badOption, ClientError } from '../client-error.ts';
 import { contextOf, optionsFor, sentConditions, valueContext } from '../conditions.ts';
 import { definedFields } from '../defined-fields.ts';
 import { checkBucketAndKey } from '../object-path.ts';
-import { badResponse, detailsIn, type Fields, fieldsOf, type NodeResponse, outcomeOf } from '../requests/response.ts';
+import {
+  badResponse,
+  detailsIn,
+  type Fields,
+  fieldsOf,
+  jsonOf,
+  type NodeResponse,
+  outcomeOf,
+} from '../requests/response.ts';
 import {
   contentOf,
   factsOf,
@@ -142,14 +152,26 @@ export function putItem(key: string, { body: value, contentType }: EncodedBytes,
 const writeFields = (options: VersionOptions) =>
   definedFields({ ...sentConditions(options), idempotencyKey: options.idempotencyKey, r: options.writeR });
 
-export const batchBody = (items: readonly SentItem[]): Uint8Array => packDocument({ items });
+/** As MessagePack, unless that would round a number: the command line passes exact ones in its operations. */
+export function encodeBatch(items: readonly SentItem[]): {
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: Uint8Array;
+} {
+  const { result: packed, hasRounded } = trackRounding(() => packDocument({ items }));
+  if (!hasRounded) return { headers: { 'content-type': 'application/msgpack' }, body: packed };
+  const jsonItems = items.map(({ value, ...item }) => ({
+    ...item,
+    valueBase64: value && bufferOf(value).toString('base64'),
+  }));
+  return { headers: { 'content-type': 'application/json' }, body: Buffer.from(stringifyExact({ items: jsonItems })) };
+}
 
 export function batchResults(
   response: NodeResponse,
   bucket: string,
   items: readonly SentItem[],
 ): readonly BatchResult[] {
-  const results = fieldsOf(unpackOr(response)).items;
+  const results = fieldsOf(documentOf(response)).items;
   if (!Array.isArray(results) || results.length !== items.length)
     throw badResponse(response, 'not an answer for each item');
   const facts = factsOf(response);
@@ -192,7 +214,8 @@ function resultOf(fields: Fields, facts: WriteResult['facts'], response: NodeRes
 const httpDateOf = (date: unknown): string | undefined =>
   typeof date === 'string' ? new Date(date).toUTCString() : undefined;
 
-function unpackOr(response: NodeResponse): unknown {
+function documentOf(response: NodeResponse): unknown {
+  if (response.headers.get('content-type') === 'application/json') return jsonOf(response);
   try {
     return unpack(response.body);
   } catch {

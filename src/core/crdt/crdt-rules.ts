@@ -1,4 +1,5 @@
 import { groupedBy } from '../lists.ts';
+import { isJsonObject } from '../text/exact-json.ts';
 import type { CrdtType } from '../versions/version.ts';
 import { type AppliedIncrement, totalOf } from './duplicate-increments.ts';
 import { type DecodedEntry, latestOf } from './entries.ts';
@@ -72,6 +73,5 @@ function replaceFields(operation: Fields, current: unknown): object {
 
 /** Whether the field's new value replaces the current one. To counters and sets it would be added. */
 function isAssigned(field: unknown): boolean {
-  if (typeof field !== 'object' || field === null || Array.isArray(field)) return field !== undefined;
-  return 'assign' in field;
+  return isJsonObject(field) ? 'assign' in field : field !== undefined;
 }

@@ -2,6 +2,7 @@
 
 import { isWellFormed } from '../bytes.ts';
 import { KEY_BYTES_MAX } from '../ids.ts';
+import { isJsonObject, rounded, stringifyExact } from '../text/exact-json.ts';
 import type { CounterBounds, Step } from './operation.ts';
 
 export type Fields = Readonly<Record<string, unknown>>;
@@ -24,7 +25,7 @@ const counterFieldSteps = operation('a number', ['increment'], incrementSteps);
 
 /** Undefined if the operation has none. Throws what `fail` returns. */
 export function boundsIn(input: unknown, fail: Fail): CounterBounds | undefined {
-  if (!isObject(input) || (input.min === undefined && input.max === undefined)) return undefined;
+  if (!isJsonObject(input) || (input.min === undefined && input.max === undefined)) return undefined;
   const [min, max] = ['min', 'max'].map((name) =>
     input[name] === undefined ? undefined : integerIn(input[name], name, fail),
   );
@@ -33,7 +34,8 @@ export function boundsIn(input: unknown, fail: Fail): CounterBounds | undefined 
 }
 
 function integerIn(input: unknown, name: string, fail: Fail): number {
-  if (typeof input === 'number' && Number.isSafeInteger(input)) return input;
+  const number = rounded(input);
+  if (typeof number === 'number' && Number.isSafeInteger(number)) return number;
   throw fail(name, 'expected a whole number, at most 2^53-1 either way');
 }
 
@@ -47,7 +49,7 @@ export const setSteps = operation('members', ['add', 'remove'], ({ add, remove }
 });
 
 export const mapSteps = operation('fields', ['update', 'remove'], ({ update = {}, remove }, fail) => {
-  if (!isObject(update)) throw fail('update', 'expected an object');
+  if (!isJsonObject(update)) throw fail('update', 'expected an object');
   const changes = Object.entries(update).flatMap(([name, value]) =>
     fieldSteps(value, (path, reason) => fail(`update.${name}${path && `.${path}`}`, reason), name),
   );
@@ -59,7 +61,7 @@ export const mapSteps = operation('fields', ['update', 'remove'], ({ update = {}
 });
 
 const registerSteps = operation('a value', ['assign'], ({ assign }, fail, field) => {
-  if (isJson(assign, JSON_LEVELS_MAX)) return [{ kind: 'assign', field, json: JSON.stringify(assign) }];
+  if (isJson(assign, JSON_LEVELS_MAX)) return [{ kind: 'assign', field, json: stringifyExact(assign) }];
   throw fail('assign', `expected JSON of at most ${JSON_LEVELS_MAX} levels, with finite numbers`);
 });
 
@@ -67,7 +69,7 @@ const registerSteps = operation('a value', ['assign'], ({ assign }, fail, field)
 const fieldSteps: ParseSteps = (input, fail, field = '') => {
   const problem = textProblem(field);
   if (problem !== undefined) throw fail('', `the name: ${problem}`);
-  if (!isObject(input)) return registerSteps({ assign: input }, (_, reason) => fail('', reason), field);
+  if (!isJsonObject(input)) return registerSteps({ assign: input }, (_, reason) => fail('', reason), field);
   if ('assign' in input) return registerSteps(input, fail, field);
   if ('increment' in input) return counterFieldSteps(input, fail, field);
   if ('add' in input || 'remove' in input) return setSteps(input, fail, field);
@@ -82,8 +84,8 @@ function operation(
   read: (fields: Fields, fail: Fail, field: string) => readonly Step[],
 ): ParseSteps {
   return (input, fail, field = '') => {
-    const found = input === null ? 'null' : Array.isArray(input) ? 'array' : typeof input;
-    if (!isObject(input)) throw fail('', `Invalid input: expected object, received ${found}`);
+    const found = input === null ? 'null' : Array.isArray(input) ? 'array' : typeof rounded(input);
+    if (!isJsonObject(input)) throw fail('', `Invalid input: expected object, received ${found}`);
     const steps = read(input, fail, field);
     for (const name in input)
       if (!known.includes(name)) throw fail(name, `there is no such field: expected ${known.join(', ')}`);
@@ -91,9 +93,6 @@ function operation(
     return steps;
   };
 }
-
-const isObject = (input: unknown): input is Fields =>
-  typeof input === 'object' && input !== null && !Array.isArray(input);
 
 /** Stops at the first invalid text: a list of 1 MiB may have 500,000. */
 function textsIn(input: unknown, name: string, fail: Fail): readonly string[] {
@@ -115,7 +114,8 @@ function textProblem(input: unknown): string | undefined {
 
 /** MessagePack also brings bytes and infinite numbers. */
 function isJson(input: unknown, levels: number): boolean {
-  if (typeof input === 'number') return Number.isFinite(input);
+  const number = rounded(input);
+  if (typeof number === 'number') return Number.isFinite(number);
   if (typeof input !== 'object' || input === null) return input !== undefined;
   if (levels === 0 || input instanceof Uint8Array) return false;
   return Object.values(input).every((one) => isJson(one, levels - 1));

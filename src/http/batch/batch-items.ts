@@ -6,6 +6,7 @@ import { encodeOperation } from '../../core/crdt/operation.ts';
 import { boundsIn } from '../../core/crdt/parse-operation.ts';
 import { DELETE, type KeyChange, type Operate } from '../../core/key-change.ts';
 import { LEVEL_NAMES, parseLevel, type QuorumLevel } from '../../core/quorum/quorum-spec.ts';
+import { isJsonObject } from '../../core/text/exact-json.ts';
 import { CRDT_TYPES } from '../../core/versions/version.ts';
 import { headerBytes } from '../../encoding/header-text.ts';
 import { decodeBase64 } from '../../encoding/json-value.ts';
@@ -86,6 +87,13 @@ export function readItem(sent: unknown, limits: ItemLimits): BatchItem {
   const oversized = change.value.length > limits.value ? field : undefined;
   return { key, headers, r, change, ttlMs: expiryIn(fields), oversized };
 }
+
+/** Only these items store numbers of the batch's own JSON. The value of a put is a string there. */
+export const isMapUpdate = (item: unknown): item is Fields => isJsonObject(item) && item.type === 'map';
+
+/** Gives an update of a map the operation of `exact`, which is the same item with exact numbers. */
+export const withExactOperation = (item: unknown, exact: unknown): unknown =>
+  isMapUpdate(item) && isMapUpdate(exact) ? { ...item, operation: exact.operation } : item;
 
 /** Accepts the item if the key's current value is no smaller. Errors: `value-too-large`. */
 export async function checkOversized(http: HttpContext, bucket: string, item: BatchItem): Promise<BatchItem> {

@@ -1,6 +1,7 @@
 import { Hono } from 'hono';
 import { StoreError } from '../../contracts/errors.ts';
 import { quorumProblem } from '../../core/quorum/quorum-spec.ts';
+import { withExactNumbers } from '../../core/text/exact-json.ts';
 import { defaultTimeoutMs } from '../data/kv-routes.ts';
 import { type Environment, nodeHandler } from '../environment.ts';
 import type { HttpContext } from '../http-context.ts';
@@ -16,7 +17,7 @@ import { BATCH_PREFIX, decodeBucket } from '../request/request-target.ts';
 import { rejectConditionalWrite } from '../request/write-condition.ts';
 import { JSON_TYPE, LINES_TYPE } from '../response/representations.ts';
 import { sendBytes } from '../response/response.ts';
-import { type BatchItem, readItems } from './batch-items.ts';
+import { type BatchItem, isMapUpdate, readItems, withExactOperation } from './batch-items.ts';
 import {
   BatchRunner,
   batchJson,
@@ -30,16 +31,20 @@ import { streamLines } from './batch-stream.ts';
 
 interface Format {
   readonly type: string;
-  read(body: Buffer, valuesMax: number): unknown;
+  read(body: Buffer, valuesMax: number): readonly unknown[];
   write(outcomes: readonly ItemOutcome[], headers: RequestHeaders): Buffer;
 }
 
 const JSON_FORMAT: Format = {
   type: JSON_TYPE,
-  read: (body, valuesMax) => parseJson(body, 'body', valuesMax),
+  read: jsonItems,
   write: batchJson,
 };
-const MESSAGE_PACK: Format = { type: 'application/msgpack', read: readMessagePack, write: batchMessagePack };
+const MESSAGE_PACK: Format = {
+  type: 'application/msgpack',
+  read: (body, valuesMax) => itemsOf(readMessagePack(body, valuesMax)),
+  write: batchMessagePack,
+};
 
 /** The token must allow each item: `BatchRunner` checks that. */
 export const batchRoutes = new Hono<Environment>().post('/v1/batch/:bucket', allow('token'), nodeHandler(serve));
@@ -91,7 +96,7 @@ async function serveBatch(runner: BatchRunner, format: Format): Promise<void> {
   const { limits } = http.options;
   const bytesMax = batchBytesMax(limits);
   const body = await collectBody(http, ctx, bytesMax);
-  const items = await readItems(http, bucket, itemsOf(format.read(body, batchValuesMax(limits))));
+  const items = await readItems(http, bucket, format.read(body, batchValuesMax(limits)));
   const throttledMs = items.some(({ change }) => change !== undefined) ? await throttle(runner, body.length) : 0;
   const done = await runAll(runner, items, throttledMs + defaultTimeoutMs(http, body.length), bytesMax);
   const rejection = http.guard?.rejection(ctx);
@@ -123,6 +128,14 @@ function epochOf(outcomes: readonly ItemOutcome[]): number {
   let latest = 0;
   for (const outcome of outcomes) if (outcome.kind !== 'failed') latest = Math.max(latest, outcome.result.quorum.epoch);
   return latest;
+}
+
+function jsonItems(body: Buffer, valuesMax: number): readonly unknown[] {
+  const batch = parseJson(body, 'body', valuesMax);
+  const items = itemsOf(batch);
+  if (!items.some(isMapUpdate)) return items;
+  const exact = itemsOf(withExactNumbers(batch, body.toString()));
+  return items.map((item, i) => withExactOperation(item, exact[i]));
 }
 
 function itemsOf(batch: unknown): readonly unknown[] {

@@ -3,6 +3,7 @@ import type { GetResult, SiblingView, WriteRequest, WriteResult } from '../../co
 import { bufferOf } from '../../core/bytes.ts';
 import type { Condition } from '../../core/condition.ts';
 import type { Work } from '../../core/semaphore.ts';
+import { stringifyExact } from '../../core/text/exact-json.ts';
 import { TIMEOUT_MS_MAX } from '../../core/timeout.ts';
 import { jsonValue } from '../../encoding/json-value.ts';
 import { packDocument } from '../../encoding/message-pack.ts';
@@ -197,7 +198,7 @@ const binaryValue = (value: Uint8Array): object => ({ value: bufferOf(value) });
 const NOT_FOUND = { code: 'not-found', detail: 'the key does not exist' };
 
 export function batchJson(outcomes: readonly ItemOutcome[]): Buffer {
-  return Buffer.from(JSON.stringify({ items: outcomes.map((outcome) => itemResponse(outcome, jsonValue)) }));
+  return Buffer.from(stringifyExact({ items: outcomes.map((outcome) => itemResponse(outcome, jsonValue)) }));
 }
 
 /** Fencing tokens exceed 32 bits, so msgpackr writes them as floats unless they are BigInts. */
@@ -211,7 +212,7 @@ export function batchMessagePack(outcomes: readonly ItemOutcome[], { userAgent }
 }
 
 export function lineOf(outcome: ItemOutcome): string {
-  return `${JSON.stringify(itemResponse(outcome, jsonValue))}\n`;
+  return `${stringifyExact(itemResponse(outcome, jsonValue))}\n`;
 }
 
 export function valueBytesOf(outcome: ItemOutcome): number {

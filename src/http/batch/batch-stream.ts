@@ -1,4 +1,5 @@
 import { StoreError } from '../../contracts/errors.ts';
+import { withExactNumbers } from '../../core/text/exact-json.ts';
 import { LineSplitter } from '../../core/text/line-splitter.ts';
 import { defaultTimeoutMs } from '../data/kv-routes.ts';
 import { BATCH_BYTES_MAX, BATCH_ITEMS_MAX, batchBytesMax, batchValuesMax } from '../http-limits.ts';
@@ -6,7 +7,15 @@ import { ClientGone, parseJson } from '../request/request-body.ts';
 import { LINES_TYPE } from '../response/representations.ts';
 import { sendHead } from '../response/response.ts';
 import { drained } from '../response/response-stream.ts';
-import { type BatchItem, type ItemLimits, itemLimits, lineError, readItem } from './batch-items.ts';
+import {
+  type BatchItem,
+  type ItemLimits,
+  isMapUpdate,
+  itemLimits,
+  lineError,
+  readItem,
+  withExactOperation,
+} from './batch-items.ts';
 import { type BatchRunner, type ItemOutcome, lineOf, redacted, valueBytesOf, withoutValues } from './batch-runner.ts';
 
 /**
@@ -156,7 +165,9 @@ class LineStream {
     let item: BatchItem;
     try {
       if (line === undefined) throw new StoreError('value-too-large', 'the line is too long');
-      item = readItem(parseJson(line, 'line', this.valuesMax), this.itemLimits);
+      const sent = parseJson(line, 'line', this.valuesMax);
+      const exact = isMapUpdate(sent) ? withExactOperation(sent, withExactNumbers(sent, line.toString())) : sent;
+      item = readItem(exact, this.itemLimits);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       return done({ kind: 'failed', error: lineError(error) });

@@ -6,6 +6,7 @@ import { StoreError } from '../../contracts/errors.ts';
 import { sleep } from '../../contracts/ports.ts';
 import { KEY_BYTES_MAX } from '../../core/ids.ts';
 import { memoized } from '../../core/memoized.ts';
+import { stringifyExact } from '../../core/text/exact-json.ts';
 import type { FeedEvent, FeedRequest, FeedStep } from '../../features/feeds/change-feed.ts';
 import { acquirePermit } from '../../serving/load-limits.ts';
 import { type Environment, nodeHandler } from '../environment.ts';
@@ -201,7 +202,7 @@ const chunks = new WeakMap<FeedStep, Map<string, ResponseChunk>>();
 
 function asLines({ events, cursor }: FeedStep, values: boolean, creation: string): string {
   const lines = events.map((event) =>
-    JSON.stringify(event.kind === 'change' ? changeJson(event, values, creation) : { [event.kind]: event.partition }),
+    stringifyExact(event.kind === 'change' ? changeJson(event, values, creation) : { [event.kind]: event.partition }),
   );
   return [...lines, `{"cursor":"${cursor}"}\n`].join('\n');
 }
@@ -210,7 +211,7 @@ function asLines({ events, cursor }: FeedStep, values: boolean, creation: string
 function asEvents({ events, cursor }: FeedStep, values: boolean, creation: string): string {
   const messages = events.map((event) => {
     const data = event.kind === 'change' ? changeJson(event, values, creation) : { part: event.partition };
-    return `event: ${event.kind}\ndata: ${JSON.stringify(data)}\n\n`;
+    return `event: ${event.kind}\ndata: ${stringifyExact(data)}\n\n`;
   });
   return `${messages.join('')}id: ${cursor}\n\n`;
 }

@@ -1,5 +1,4 @@
 import { Hono } from 'hono';
-import { z } from 'zod';
 import { StoreError } from '../../contracts/errors.ts';
 import type { SiblingView } from '../../coordinator/api.ts';
 import { CRDT_RULES } from '../../core/crdt/crdt-rules.ts';
@@ -11,7 +10,7 @@ import type { HttpContext } from '../http-context.ts';
 import { operationBytesMax } from '../http-limits.ts';
 import { allow, type KeyRight } from '../middleware/allow.ts';
 import { badParameter, writeParameters } from '../request/query-parameters.ts';
-import { badBody, readJson } from '../request/request-body.ts';
+import { badBody, readExactJson } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { checkWriteHeaders, rejectMeta } from '../request/request-headers.ts';
 import { addressAt, TYPES_PREFIX } from '../request/request-target.ts';
@@ -46,7 +45,7 @@ async function change(http: HttpContext, ctx: RequestContext, type: CrdtType, at
   checkWriteHeaders(headers);
   rejectConditionalWrite(headers);
   rejectMeta(headers, type);
-  const sent = await readJson(http, ctx, z.unknown(), operationBytesMax(http.options.limits));
+  const sent = await readExactJson(http, ctx, operationBytesMax(http.options.limits));
   const operation = { type, steps: CRDT_RULES[type].read(sent, badBody) };
   const change = { kind: 'operate', operation, bounds: boundsIn(sent, badBody) } as const;
   const result = await http.api.keys.write(writeRequest(http, ctx, { bucket, key }, parameters, change, undefined));

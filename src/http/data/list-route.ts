@@ -1,6 +1,7 @@
 import { StoreError } from '../../contracts/errors.ts';
 import type { ListedEntry, ListKeysRequest, ListKeysResult } from '../../coordinator/api.ts';
 import type { Permission } from '../../core/access/access-rules.ts';
+import { stringifyExact } from '../../core/text/exact-json.ts';
 import type { HttpContext } from '../http-context.ts';
 import { LIST_LIMIT_MAX, listParameters } from '../request/query-parameters.ts';
 import { rejectBody } from '../request/request-body.ts';
@@ -41,7 +42,7 @@ export async function serveList(http: HttpContext, ctx: RequestContext): Promise
   const entries = request.values
     ? { items: page.entries.map((entry) => entryJson(http, entry)) }
     : { keys: page.entries.map(({ key }) => key) };
-  const body = Buffer.from(JSON.stringify({ ...entries, ...endJson(page) }));
+  const body = Buffer.from(stringifyExact({ ...entries, ...endJson(page) }));
   http.budget.take(ctx, body.length);
   sendBytes(ctx, 200, headers, body);
 }
@@ -89,7 +90,7 @@ class ListStream implements ResponseStream {
 
   private chunkOf({ entries, cursor, isComplete, isDegraded, explanation }: ListKeysResult): ResponseChunk {
     this.left -= entries.length;
-    const lines = entries.map((entry) => `${JSON.stringify(entryJson(this.http, entry))}\n`).join('');
+    const lines = entries.map((entry) => `${stringifyExact(entryJson(this.http, entry))}\n`).join('');
     return new ResponseChunk(lines, () => {
       this.at = {
         cursor,

@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { z } from 'zod';
 import { StoreError } from '../../contracts/errors.ts';
+import { withExactNumbers } from '../../core/text/exact-json.ts';
 import type { HttpContext } from '../http-context.ts';
 import { JSON_BYTES_MAX } from '../http-limits.ts';
 import type { RequestContext } from './request-context.ts';
@@ -118,6 +119,13 @@ export async function readJson<T>(
 ): Promise<T> {
   checkJsonHeaders(ctx.headers);
   return validBody(schema, parseJson(await collectBody(http, ctx, bytesMax)));
+}
+
+/** Reads JSON whose numbers must keep their digits. Errors: those of {@link readJson}. */
+export async function readExactJson(http: HttpContext, ctx: RequestContext, bytesMax: number): Promise<unknown> {
+  checkJsonHeaders(ctx.headers);
+  const body = await collectBody(http, ctx, bytesMax);
+  return withExactNumbers(parseJson(body), body.toString());
 }
 
 /** Errors: `unsupported-media-type`, `unsupported-encoding`. */

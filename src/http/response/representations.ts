@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import type { SiblingView } from '../../coordinator/api.ts';
 import { bufferOf } from '../../core/bytes.ts';
 import { formatDot } from '../../core/causality/dot.ts';
+import { parseExact, stringifyExact } from '../../core/text/exact-json.ts';
 import { headerText } from '../../encoding/header-text.ts';
 import { jsonValue } from '../../encoding/json-value.ts';
 
@@ -15,7 +16,7 @@ export const DEFAULT_CONTENT_TYPE = 'application/octet-stream';
 
 /** Siblings as JSON. A value is a string whenever its bytes are valid UTF-8, else base64. */
 export function siblingsJson(siblings: readonly SiblingView[]): Buffer {
-  return Buffer.from(JSON.stringify({ siblings: siblings.map(siblingJson) }));
+  return Buffer.from(stringifyExact({ siblings: siblings.map(siblingJson) }));
 }
 
 export const siblingJson = (sibling: SiblingView): object => siblingFields(sibling, jsonValue);
@@ -24,6 +25,7 @@ export function siblingFields(sibling: SiblingView, valueFields: (value: Uint8Ar
   return { dot: formatDot(sibling.dot), ...versionFields(sibling, valueFields) };
 }
 
+/** The operation of a map keeps its digits only if these fields are written by {@link stringifyExact}. */
 export function versionFields(
   { contentType, value, timestampMs, expiresMs, meta, merged, tooLarge }: SiblingView,
   valueFields: (value: Uint8Array) => object,
@@ -34,7 +36,7 @@ export function versionFields(
     lastModified: isoDate(timestampMs),
     ...(expiresMs === undefined ? {} : { expires: isoDate(expiresMs) }),
     meta: Object.fromEntries(meta.map(([name, text]) => [name, headerText(text)])),
-    ...(merged === undefined ? {} : { type: merged.type, operation: JSON.parse(merged.operation) }),
+    ...(merged === undefined ? {} : { type: merged.type, operation: parseExact(merged.operation) }),
   };
 }
 

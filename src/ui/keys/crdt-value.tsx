@@ -8,7 +8,7 @@ import { withLineEnds } from '../text-diff.ts';
 import { useUnsaved } from '../unsaved.ts';
 import { type Action, useAction } from '../use-poll.ts';
 import { type Address, type Seen, update } from './key-client.ts';
-import { noteOn, type Operation, textOfField, valueOfField } from './value-text.ts';
+import { isKeptAsText, type Operation, textOfField, valueOfField } from './value-text.ts';
 
 export interface CrdtValueProps {
   readonly address: Address;
@@ -172,19 +172,16 @@ function Fields({ draftId, made, action, apply }: PartProps): VNode {
       <Form class="row" onSubmit={add}>
         <Text label="New field" value={name} onInput={(next) => keep({ name: next, text })} />
         <Lines label="Its value: text or JSON" value={text} onInput={(next) => keep({ name, text: next })} />
-        <button type="submit" disabled={action.isBusy || name === '' || noteOn(text)?.prevents === true}>
+        <button type="submit" disabled={action.isBusy || name === ''}>
           Add
         </button>
-        <Note text={text} />
+        {isKeptAsText(text) && <small>{KEPT_AS_TEXT}</small>}
       </Form>
     </>
   );
 }
 
-function Note({ text }: { readonly text: string }): VNode | null {
-  const note = noteOn(text);
-  return note === undefined ? null : <small class={note.prevents ? 'trouble' : ''}>{note.words}</small>;
-}
+const KEPT_AS_TEXT = 'That is too long for a number: it is kept as text.';
 
 interface Typed {
   readonly text: string;
@@ -199,7 +196,7 @@ function Register({ draftId, made, action, apply }: PartProps): VNode {
   const isLate = from !== current;
   const save = (): void =>
     apply(
-      { assign: valueOfField(text) },
+      { assign: valueOfField(text, made.assign) },
       () => keep(undefined),
       (found) => {
         if (!('assign' in found) || textOfField(found.assign) !== from)
@@ -214,11 +211,11 @@ function Register({ draftId, made, action, apply }: PartProps): VNode {
     <Form class="row" onSubmit={save}>
       <Lines label="Value of the field" isLabelUnseen value={text} onInput={type} />
       {typed !== undefined && !isLate && (
-        <button type="submit" disabled={action.isBusy || noteOn(text)?.prevents === true}>
+        <button type="submit" disabled={action.isBusy}>
           Save
         </button>
       )}
-      <Note text={text} />
+      {isKeptAsText(text, made.assign) && <small>{KEPT_AS_TEXT}</small>}
       {isLate && (
         <div class="question" role="alert">
           <p>Somebody else has changed it to:</p>

@@ -1,6 +1,7 @@
 /** Optimistic concurrency control for one key. Uses batches, whose responses have all properties of a value. */
 
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
+import { parseExact } from '../../core/text/exact-json.ts';
 import type { CrdtType } from '../../core/versions/version.ts';
 import { Problem, request, sendJson } from '../api.ts';
 import { type Draft, draftOf, EMPTY, fieldsOf } from './draft.ts';
@@ -117,7 +118,7 @@ export function areSame(some: readonly Version[], others: readonly Version[]): b
 
 async function operate(bucket: string, item: object, expected: readonly number[], query = ''): Promise<Result> {
   const response = await sendJson('POST', `/v1/batch/${encodeURIComponent(bucket)}${query}`, { items: [item] });
-  const { items } = (await response.json()) as { readonly items: readonly [Result] };
+  const { items } = parseExact(await response.text()) as { readonly items: readonly [Result] };
   const [result] = items;
   if (result.status < 400 || expected.includes(result.status)) return result;
   const { status, error } = result;

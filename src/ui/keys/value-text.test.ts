@@ -1,16 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import {
-  fileName,
-  indented,
-  inOneLine,
-  longNumber,
-  noteOn,
-  partsOf,
-  requiresJson,
-  textOfField,
-  valueOfField,
-} from './value-text.ts';
+import { parseExact } from '../../core/text/exact-json.ts';
+import { fileName, indented, inOneLine, partsOf, requiresJson, textOfField, valueOfField } from './value-text.ts';
 
 it('changes nothing but blanks', () => {
   fc.assert(
@@ -61,13 +52,6 @@ it('changes no blank of JSON that was only looked at', () => {
   );
 });
 
-it('finds numbers that a parser would round', () => {
-  for (const text of ['1', '-0.50', '1e300', '[100, 9007199254740991]', '"12345678901234567890"', 'milk'])
-    expect(longNumber(text)).toBeUndefined();
-  for (const number of ['12345678901234567890', '-9007199254740993', '0.12345678901234567891', '1e400'])
-    expect(longNumber(`{"a":[${number}]}`)).toBe(number);
-});
-
 it('takes objects and lists apart as they are written', () => {
   expect(partsOf('{"a": [1, {"b": 2}], "c": 1.50}')).toEqual([
     { name: '"a"', text: '[1,{"b":2}]' },
@@ -100,10 +84,9 @@ it('gives every value back that it has shown', () => {
 it('rounds no number', () => {
   const id = '12345678901234567890';
   expect(valueOfField(id)).toBe(id);
+  expect(textOfField(valueOfField(id, parseExact(`${id}1`)))).toBe(id);
+  for (const text of ['19.90', '[\n  98765432109876.5432\n]']) expect(textOfField(valueOfField(text))).toBe(text);
   expect(textOfField(id)).toBe(`"${id}"`);
-  expect(noteOn(id)).toMatchObject({ prevents: false });
-  expect(noteOn(`{"id":${id}}`)).toMatchObject({ prevents: true });
-  expect(noteOn('{"id":1.50,"n":1e3}')).toBeUndefined();
 });
 
 it.each([

@@ -1,4 +1,6 @@
 /** Converts values to text and back. JSON is processed as tokens, because parsed numbers would lose digits. */
+
+import { ExactNumber, parseExact, stringifyExact } from '../../core/text/exact-json.ts';
 import type { CrdtType } from '../../core/versions/version.ts';
 import { originsOf } from '../text-diff.ts';
 
@@ -68,17 +70,6 @@ function positionOf(token: string, i: number, tokens: readonly string[]): string
   return /^[,:]$/.test(token) ? token : `after ${last}`;
 }
 
-/** The first number with more digits than a JavaScript number can represent. */
-export function longNumber(text: string): string | undefined {
-  if (!isJson(text)) return undefined;
-  const digitsOf = (number: string): string =>
-    number
-      .replace(/e.*$/i, '')
-      .replace(/[-.]/g, '')
-      .replace(/^0+|0+$/g, '');
-  return tokensOf(text).find((token) => /^[-\d]/.test(token) && digitsOf(token) !== digitsOf(String(Number(token))));
-}
-
 /** The elements of a JSON object or list (with empty names) in their original text. Undefined for other text. */
 export function partsOf(text: string): readonly { readonly name: string; readonly text: string }[] | undefined {
   const tokens = isDocument(text) ? tokensOf(text) : [];
@@ -128,23 +119,21 @@ export function hexLines(bytes: Uint8Array): string {
 
 export function textOfField(value: unknown): string {
   if (typeof value === 'string' && !isJson(value)) return value;
-  const json = JSON.stringify(value) ?? '';
+  const json = stringifyExact(value) ?? '';
   return indented(json) ?? json;
 }
 
-/** A number with too many digits is kept as a string. */
-export function valueOfField(text: string): unknown {
-  return isJson(text) && longNumber(text) === undefined ? JSON.parse(text) : text;
+/** `current`: the value that the text replaces. */
+export function valueOfField(text: string, current?: unknown): unknown {
+  return isJson(text) && !isKeptAsText(text, current) ? parseExact(text) : text;
 }
 
-/** A warning before a text is saved. */
-export function noteOn(text: string): { readonly words: string; readonly prevents: boolean } | undefined {
-  const number = longNumber(text);
-  if (number === undefined) return undefined;
-  return number === text.trim()
-    ? { words: 'That is too long for a number: it is kept as text.', prevents: false }
-    : { words: `${number} is too long for a number: put it in quotes.`, prevents: true };
+/** A long number by itself is usually an id, which readers would round. It is a number only if it replaces another. */
+export function isKeptAsText(text: string, current?: unknown): boolean {
+  return isJson(text) && isLongNumber(parseExact(text)) && !isLongNumber(current);
 }
+
+const isLongNumber = (value: unknown): boolean => value instanceof ExactNumber && value.isTooLong;
 
 /** The last segment of the key, with an extension for the content type if it has none. */
 export function fileName(key: string, contentType: string): string {

@@ -73,6 +73,18 @@ describe('edits in the page', () => {
       expect(headerOf(after, 'expires')).toBe(headerOf(before, 'expires'));
     });
 
+    it('show and store the digits of the numbers in a map', async () => {
+      await ask(`/v1/types/map/${bucket}/sums`, 'POST', '{"update":{"sum":98765432109876.5432}}', JSON_TYPE);
+      await open('sums');
+      await button('Remove sum').waitFor();
+      const field = page.getByLabel('Value of the field');
+      expect(await field.inputValue()).toBe('98765432109876.5432');
+      await field.fill('98765432109876.5430');
+      await button('Save').click();
+      await button('Save').waitFor({ state: 'detached' });
+      expect(await stored(`${bucket}/sums`)).toBe('{"sum":98765432109876.5430}');
+    });
+
     it('end with the tab only if the reader agrees, and only text that was typed is worth the question', async () => {
       for (const key of ['first', 'second']) await ask(`/v1/kv/${bucket}/${key}`, 'PUT', 'as it was');
       const questions: string[] = [];
