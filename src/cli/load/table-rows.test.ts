@@ -29,6 +29,11 @@ it('makes an object of each row, and leaves every cell as it is', () => {
   ]);
 });
 
+it('finds the key column in another letter case, and prefers an exact match', () => {
+  expect(read('id', 'name,ID', 'x,1')[1]).toEqual(['1', { json: { name: 'x', ID: '1' } }]);
+  expect(read('id', 'ID,Id,id', '1,2,3')[1]).toEqual(['3', expect.anything()]);
+});
+
 describe('says what is wrong with a row:', () => {
   it.each([
     [',x', 'column "id": expected a key, but the cell is empty'],
@@ -62,7 +67,9 @@ it('tells once of a column with numbers that a spreadsheet has rounded', () => {
 describe('without a header that names the keys', () => {
   it.each([
     [undefined, ['id,name', '1,x'], 'use --key to name the column that contains the keys: line 1 has "id", "name"'],
-    ['ID', ['id,name', '1,x'], 'there is no column "ID": line 1 has "id", "name"'],
+    ['sku', ['id,name', '1,x'], 'there is no column "sku": line 1 has "id", "name"'],
+    ['id', ['ID,Id', '1,x'], 'line 1: --key id matches the columns "ID", "Id"'],
+    ['id', ['People,2026', 'ID,name'], 'delete everything above line 2, which has the column "ID"'],
     [undefined, ['People,', ',', 'id,name', '1,x'], '"People", seems to be a title: delete everything above line 3'],
     ['id', ['People,2026', 'id,name'], '"People", seems to be a title: delete everything above line 2'],
     ['id', ['id,name,name'], 'two columns are named "name"'],

@@ -51,18 +51,31 @@ export class TableRows {
   private lookForHeader(row: TableRow): void {
     const names = row.cells.map((cell) => cell.trim());
     this.above.push({ ...row, cells: names });
-    if (this.key === undefined || !names.includes(this.key)) {
+    const matches = this.keyNames(names);
+    const [keyName] = matches;
+    if (keyName === undefined) {
       if (this.above.length === ROWS_ABOVE_MAX) throw this.noHeader();
       return;
     }
-    if (this.above.length > 1) throw new FatalError(`${this.title()}, which has the column "${this.key}"`, EXIT.usage);
+    if (this.above.length > 1) throw new FatalError(`${this.title()}, which has the column "${keyName}"`, EXIT.usage);
     const twice = names.find((name, i) => name !== '' && names.indexOf(name) < i);
     if (twice !== undefined) {
       const message = `line ${row.line}: two columns are named "${twice}": give each a name of its own`;
       throw new FatalError(message, EXIT.usage);
     }
+    if (matches.length > 1) {
+      const message = `line ${row.line}: --key ${this.key} matches the columns "${matches.join('", "')}": spell it exactly like one of them`;
+      throw new FatalError(message, EXIT.usage);
+    }
     this.columns = names;
-    this.keyColumn = names.indexOf(this.key);
+    this.keyColumn = names.indexOf(keyName);
+  }
+
+  /** The names that `--key` may mean: the exact one, or else those in another letter case. */
+  private keyNames(names: Cells): Cells {
+    const { key } = this;
+    if (key === undefined) return [];
+    return names.includes(key) ? [key] : names.filter((name) => name.toLowerCase() === key.toLowerCase());
   }
 
   private noHeader(): FatalError {
@@ -84,8 +97,7 @@ export class TableRows {
   }
 
   private title(): string {
-    const header =
-      (this.key !== undefined && this.above.find(({ cells }) => cells.includes(this.key ?? ''))) || this.header();
+    const header = this.above.find(({ cells }) => this.keyNames(cells).length > 0) ?? this.header();
     const title = this.above[0]?.cells.find((cell) => cell !== '');
     return `Line ${this.above[0]?.line}, "${title}", seems to be a title: delete everything above line ${header.line}`;
   }
@@ -100,8 +112,8 @@ export class TableRows {
 
   private keyOf(cells: Cells): string {
     const key = cells[this.keyColumn] ?? '';
-    if (key === '') throw new Error(`column "${this.key}": expected a key, but the cell is empty`);
-    if (SHORTENED.test(key)) throw new Error(`column "${this.key}": ${shortened(key)}`);
+    if (key === '') throw new Error(`column "${this.columns[this.keyColumn]}": expected a key, but the cell is empty`);
+    if (SHORTENED.test(key)) throw new Error(`column "${this.columns[this.keyColumn]}": ${shortened(key)}`);
     return key;
   }
 
