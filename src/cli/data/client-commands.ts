@@ -108,7 +108,7 @@ export function addDataCommands(program: Command, exitWith: ExitWith): void {
     .action(exitWith(changes));
   remote(program, 'load', 'import the output of `dump`, a table (CSV) or a list of JSON objects')
     .argument('<bucket>')
-    .argument('[file]', 'stdin by default')
+    .argument('[file]', 'plain or gzip; stdin by default')
     .option('--key <name>', 'the column of a table, or the field of the objects, that contains the keys')
     .option('--encoding <name>', 'such as windows-1252; UTF-8 and UTF-16 are detected', encoding)
     .option('--r <level>', 'replace only what so many replicas have; default: a majority', levelFrom(1))

@@ -69,7 +69,7 @@ function decoded(decoder: TextDecoder, chunk: Buffer): Buffer {
 }
 
 const UTF8_BOM = Buffer.from('\ufeff');
-/** An array, or any two characters. */
-const DETECTABLE = /^\s*(?:\[|\S\s*\S)/;
+/** An array, or any two characters that do not begin a comment. */
+const DETECTABLE = /^\s*(?:\[|[^\s#/-]\s*\S)/;
 /** Detection ends here, even if there was only whitespace. */
 const BEGINNING_BYTES = 4096;

@@ -1,4 +1,4 @@
-import { FatalError } from '../../contracts/errors.ts';
+import { FatalError, messageOf } from '../../contracts/errors.ts';
 import { LineSplitter } from '../../core/text/line-splitter.ts';
 import type { KeyCount } from '../data/key-count.ts';
 import type { KeyToWrite } from '../data/key-writer.ts';
@@ -8,6 +8,8 @@ import { CsvReader } from './csv-reader.ts';
 import { type DumpedKey, NoKeyError, readDumpLine, readObject } from './dump-line.ts';
 import type { TextReader } from './file-decoder.ts';
 import { JsonReader } from './json-reader.ts';
+import { rejectCommentedJson } from './leading-comment.ts';
+import { exportAdvice } from './store-exports.ts';
 import { TableRows } from './table-rows.ts';
 
 /** More than any server accepts. */
@@ -16,6 +18,8 @@ const LINE_BYTES_MAX = 256 * 1024 * 1024;
 /** Turns the text of a dump, a table or a list of JSON objects into keys to write. */
 export class KeyReader {
   private count = 0;
+  /** Set if the first JSON document is from the export of another store. */
+  private advice: string | undefined;
 
   /** `key`: the column or field that contains the keys. `seen` counts them, to find duplicates. */
   constructor(
@@ -27,13 +31,20 @@ export class KeyReader {
 
   /** The reader throws a {@link FatalError} (2) if it cannot determine where the keys are. */
   begin(beginning: string): TextReader {
+    rejectCommentedJson(beginning);
     return /^\s*(?:[[{]|$)/.test(beginning) ? this.json(beginning) : this.table();
   }
 
   private json(beginning: string): TextReader {
     const { key } = this;
     const read = key === undefined ? readDumpLine : (line: Buffer) => readObject(line, key);
+    let isFirst = true;
     const splitter = new LineSplitter(LINE_BYTES_MAX, (line) => {
+      if (isFirst) {
+        const text = line?.toString() ?? '';
+        isFirst = text.trim() === '';
+        this.advice = exportAdvice(text);
+      }
       this.add(json.name, line?.length ?? 0, () => {
         if (line === undefined) throw new Error('the line is too long');
         return read(line);
@@ -68,14 +79,16 @@ export class KeyReader {
       // In a dump, the last line of a key wins. In other files, a duplicate key more likely means the wrong column.
       if (this.key !== undefined && !this.seen.add(found.key))
         throw new Error(`duplicate key ${JSON.stringify(found.key)}: the first one is kept`);
+      if (this.count === 0 && this.advice !== undefined)
+        say(`warning: the objects are stored as they are. ${this.advice}`);
       this.count++;
       this.take({ name, bytes, ...found });
     } catch (error) {
       if (error instanceof FatalError) throw error;
+      const message = this.advice === undefined ? messageOf(error) : `${messageOf(error)}. ${this.advice}`;
       // If the first one lacks the field, so do all others.
-      if (error instanceof NoKeyError && this.count === 0)
-        throw new FatalError(`${name}: ${error.message}`, EXIT.usage);
-      this.failed(name, error);
+      if (error instanceof NoKeyError && this.count === 0) throw new FatalError(`${name}: ${message}`, EXIT.usage);
+      this.failed(name, new Error(message, { cause: error }));
     }
   }
 }

@@ -10,6 +10,7 @@ import { EXIT } from '../exit-codes.ts';
 import { countOf, progressText, rateText } from '../progress.ts';
 import { clientOf, type UrlOptions } from '../remote-command.ts';
 import { LiveLines, print } from '../terminal.ts';
+import { decompressed } from './decompressed.ts';
 import { FileDecoder } from './file-decoder.ts';
 import { KeyReader } from './key-reader.ts';
 
@@ -77,12 +78,17 @@ async function loadAll(
     show(bytes === undefined ? rate : `${progressText(progress, withBar, readableSize)}, ${rate}`);
   };
   let done = 0;
-  try {
+  async function* counted(): AsyncGenerator<Buffer, void> {
     for await (const chunk of chunks) {
+      done += chunk.length;
+      yield chunk;
+    }
+  }
+  try {
+    for await (const chunk of decompressed(counted())) {
       await file.push(chunk);
       await writer.write(keys.values());
       keys.clear();
-      done += chunk.length;
       showProgress(done);
     }
     await file.end();

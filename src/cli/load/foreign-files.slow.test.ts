@@ -1,0 +1,107 @@
+/** Loads files that other programs write: compressed ones, commented ones, and the exports of other stores. */
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { gzipSync } from 'node:zlib';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { quorate } from '../../../test/support/command-line.ts';
+import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
+import { QuorateClient } from '../../client/quorate-client.ts';
+
+let http: TestServer;
+beforeEach(async () => {
+  http = await startHttp();
+});
+afterEach(() => http.server.close());
+
+/** `stored`: the values of the bucket afterwards, with one character for each byte. */
+async function load(input: string | Buffer, key?: string) {
+  const url = `127.0.0.1:${http.port}`;
+  const { code, stderr } = await quorate(['load', 'b', '--url', url, ...(key ? ['--key', key] : [])], input);
+  const stored: Record<string, string> = {};
+  for await (const entry of new QuorateClient([url]).entries('b'))
+    stored[entry.key] = Buffer.concat(entry.siblings.map(({ value }) => value)).toString('latin1');
+  return { code, stderr, stored };
+}
+
+describe('gzip', () => {
+  it.each([
+    ['JSON', gzipSync('{"id":"a"}')],
+    ['a table in UTF-16', gzipSync(Buffer.from('\ufeffid\na\n', 'utf16le'))],
+    ['several files', Buffer.concat([gzipSync('id\n'), gzipSync(''), gzipSync('a\n')])],
+  ])('of %s is read', async (_name, file) => {
+    expect(await load(file, 'id')).toEqual({ code: 0, stderr: '', stored: { a: '{"id":"a"}' } });
+  });
+
+  it('that is cut off stores no part of a row', async () => {
+    const file = gzipSync('id,amount\na,1000000\n', { level: 0 }).subarray(0, -12);
+    const stderr = expect.stringContaining('its gzip data is damaged or incomplete');
+    expect(await load(file, 'id')).toEqual({ code: 1, stderr, stored: {} });
+  });
+});
+
+describe('a comment', () => {
+  it.each([
+    ['# exported today\n{"id":1}\n', 1, 2],
+    ['\r\n// name, id\r\n// more\r\n\r\n{"id":1}', 2, 5],
+    ['/* two\nlines */\n[\n{"id":1}]', 1, 3],
+    [`# long\n{"id":"${'x'.repeat(9000)}"}\n`, 1, 2],
+  ])('above JSON is named by its line (%#)', async (file, comment, json) => {
+    const stderr = `quorate: line ${comment}: expected JSON, but found a comment: delete everything above line ${json}\n`;
+    for (const key of ['id', undefined]) expect(await load(file, key)).toEqual({ code: 2, stderr, stored: {} });
+  });
+
+  it.each(['#,id\n[1],a\n', '#json\tid\n{"n":1}\ta\n'])('is not seen in the table %j', async (file) => {
+    expect(await load(file, 'id')).toEqual({ code: 0, stderr: '', stored: { a: expect.any(String) } });
+  });
+});
+
+describe('the export of another store', () => {
+  const revisions = { create_revision: 2, mod_revision: 2, version: 1 };
+  const kvs = [
+    { key: btoa('/app/mode'), ...revisions, value: 'AP8=' },
+    { key: btoa('empty'), ...revisions },
+  ];
+  const etcd = { header: { revision: 2 }, kvs, count: 2 };
+  const consul = [
+    { key: 'app/', flags: 0, value: '' },
+    { key: 'app/mode', flags: 0, value: 'AP8=' },
+  ];
+  const list = [{ BOOL: false }, { NULL: true }, { NS: ['1', '2.5'] }, { SS: ['"'] }, { B: 'AP8=' }, { M: {} }];
+  const item = { id: { S: 'a' }, n: { N: '98765432109876.5432' }, m: { M: { S: { L: list } } } };
+  const plain = { a: '{"id":"a","n":98765432109876.5432,"m":{"S":[false,null,[1,2.5],["\\""],"AP8=",{}]}}' };
+
+  it.each([
+    ['etcd', etcd, undefined, 2],
+    ['etcd', kvs, 'key', 0],
+    ['Consul', consul, undefined, 1],
+    ['Consul', consul, 'key', 0],
+    ['DynamoDB', { Item: item }, 'id', 1],
+    ['DynamoDB', { Items: [item], Count: 1 }, undefined, 2],
+    ['DynamoDB', [item], 'id', 1],
+  ])('is recognised: %s (%#)', async (store, document, key, code) => {
+    const result = await load(JSON.stringify(document, undefined, 2), key);
+    expect(result.code).toBe(code);
+    expect(result.stderr).toContain(`docs/import.md#from-${store.toLowerCase()}`);
+    if (code === 0) expect([Object.keys(result.stored).length, result.stderr.match(/\n/g)?.length]).toEqual([2, 1]);
+  });
+
+  it.each([
+    { key: 'a', flags: 1, value: 'not base64' },
+    { key: 'a', size: { S: 'small' }, Items: [] },
+  ])('is not seen in %j', async (document) => {
+    expect(await load(JSON.stringify(document), 'key')).toMatchObject({ code: 0, stderr: '' });
+  });
+
+  it.each([
+    ['etcd', etcd, { '/app/mode': '\x00\xff', empty: '' }],
+    ['etcd', { header: {} }, {}],
+    ['Consul', consul, { 'app/': '', 'app/mode': '\x00\xff' }],
+    ['DynamoDB', { Item: item }, plain],
+    ['DynamoDB', { Items: [item], Count: 1 }, plain],
+  ])("is converted by the manual's jq command: %s (%#)", async (store, document, stored) => {
+    const [, section = ''] = readFileSync('docs/import.md', 'utf8').split(`## From ${store}\n`);
+    const [, flag = '', filter = '', key] = /^jq (-\w) '([^']+)'.*?(?:--key (\w+))?$/m.exec(section) ?? [];
+    const lines = execFileSync('jq', [flag, filter], { input: JSON.stringify(document) });
+    expect(await load(lines, key)).toEqual({ code: 0, stderr: '', stored });
+  });
+});
