@@ -63,6 +63,7 @@ export type Job = keyof typeof JOB_ROWS;
 export async function sweep(scene: Scene): Promise<Counts> {
   const counts = await measure(scene, () => scene.cluster.pass(SWEEP_MS).then(() => [{ keys: scene.deadKeys }]));
   for (const { expiry } of scene.cluster.nodes.values()) expiry.stop();
+  scene.wasSweepStopped = true;
   return counts;
 }
 
@@ -141,6 +142,8 @@ async function nodeReturn(scene: Scene): Promise<Counts> {
 }
 
 async function join(scene: Scene): Promise<Counts> {
+  // The sweep has just dropped its backlog, which scans would pass until the next checkpoint.
+  if (scene.wasSweepStopped) await scene.rest();
   await scene.stageJoin();
   const { changes } = scene.api(0);
   const { epoch } = await scene.cluster.settle(changes.plan());

@@ -37,6 +37,7 @@ export class Scene {
   members = 0;
   /** In front of the listed keys. */
   deadKeys = 0;
+  wasSweepStopped = false;
   /** The keys that were written since n3 was cut off. Undefined before that. */
   missed: Set<string> | undefined;
   /** How n3 gets them. If both ways were open, timing would decide. */
