@@ -28,6 +28,12 @@ export type Step =
 export const onlyRemoves = ({ steps }: Pick<Operation, 'steps'>): boolean =>
   steps.every(({ kind }) => kind === 'remove');
 
+/** The operation with its numbers as JavaScript writes them: `19.9` for `19.90`. Releases before 0.10.0 parsed it so. */
+export function withRoundedNumbers({ type, steps }: Operation): Operation {
+  const round = (json: string): string => (json.startsWith('"') ? json : JSON.stringify(JSON.parse(json)));
+  return { type, steps: steps.map((step) => (step.kind === 'assign' ? { ...step, json: round(step.json) } : step)) };
+}
+
 /** The index of a kind is its number in an encoded step. */
 const KINDS = ['remove member', 'remove', 'increment', 'add', 'assign'] as const;
 

@@ -6,7 +6,7 @@ import type { Dot } from '../../core/causality/dot.ts';
 import { type DotSet, hasDot, union } from '../../core/causality/dot-set.ts';
 import type { Sibling } from '../../core/causality/sibling-list.ts';
 import { expiryTimeMs, NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts';
-import { encodeOperation } from '../../core/crdt/operation.ts';
+import { encodeOperation, withRoundedNumbers } from '../../core/crdt/operation.ts';
 import { NO_STATES } from '../../core/crdt/sum-states.ts';
 import { isForwardedName } from '../../core/idempotency/forwarded-name.ts';
 import { receiptsLifeMs, receiptsOf, receiptWith } from '../../core/idempotency/receipts.ts';
@@ -162,7 +162,8 @@ export class NewVersions {
       out.string(change.contentType);
       for (const [name, text] of change.meta) out.string(name).string(text);
       out.u32(checksum32(change.value));
-    } else if (change.kind === 'operate') out.string('').u32(checksum32(encodeOperation(change.operation)));
+    } else if (change.kind === 'operate')
+      out.string('').u32(checksum32(encodeOperation(withRoundedNumbers(change.operation))));
     return checksum32(out.view()) >>> 0;
   }
 }
