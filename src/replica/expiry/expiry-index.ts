@@ -33,6 +33,27 @@ interface IndexCursor {
   lastRecord: string;
   /** There is nothing after `lastRecord` before this time. */
   nextMs: number;
+  /** Whether due entries are left after the last page. */
+  hasBacklog: boolean;
+  /** The time of the earliest entry that was added behind the cursor during a backlog. */
+  missedMs: number | undefined;
+}
+
+const newCursor = (prefix: string): IndexCursor => ({
+  prefix,
+  lastRecord: prefix,
+  nextMs: 0,
+  hasBacklog: false,
+  missedMs: undefined,
+});
+
+/** A cursor finishes its backlog first. Otherwise late entries could keep it among those that it has just removed. */
+function rewind(cursor: IndexCursor, dueMs: number): void {
+  const before = cursor.prefix + timeOf(dueMs);
+  cursor.nextMs = Math.min(cursor.nextMs, dueMs);
+  if (compareKeys(before, cursor.lastRecord) >= 0) return;
+  if (cursor.hasBacklog) cursor.missedMs = Math.min(dueMs, cursor.missedMs ?? dueMs);
+  else cursor.lastRecord = before;
 }
 
 /**
@@ -43,11 +64,11 @@ interface IndexCursor {
  * not be scanned again.
  */
 export class ExpiryIndex {
-  readonly dueCursor: IndexCursor = { prefix: DUE, lastRecord: DUE, nextMs: 0 };
+  readonly dueCursor = newCursor(DUE);
   /** For keys that could not be dropped when they were due. */
-  readonly retryCursor: IndexCursor = { prefix: DUE, lastRecord: DUE, nextMs: 0 };
+  readonly retryCursor = newCursor(DUE);
   /** A queue of its own: while a node is unreachable, tombstones pile up, and expired values must not wait for them. */
-  readonly tombstoneCursor: IndexCursor = { prefix: KEPT, lastRecord: KEPT, nextMs: 0 };
+  readonly tombstoneCursor = newCursor(KEPT);
 
   /** The entries that {@link ExpiryIndex.remove} may delete: returned by the last `next`, and unchanged since. */
   private returned = new Set<string>();
@@ -138,6 +159,11 @@ export class ExpiryIndex {
       cursor.lastRecord = due.at(-1)?.record ?? cursor.lastRecord;
       cursor.nextMs = later?.dueMs ?? Number.POSITIVE_INFINITY;
     }
+    cursor.hasBacklog = Number.isFinite(cursor.nextMs) && cursor.nextMs <= untilMs;
+    if (!cursor.hasBacklog && cursor.missedMs !== undefined) {
+      rewind(cursor, cursor.missedMs);
+      cursor.missedMs = undefined;
+    }
     this.returned = new Set(due.map(({ record }) => record));
     return due;
   }
@@ -150,11 +176,8 @@ export class ExpiryIndex {
 
   /** Moves the cursors back for a new entry that they have passed: a value may have expired before it arrives. */
   private rewindTo(dueMs: number, prefix = DUE): void {
-    const before = prefix + timeOf(dueMs);
-    for (const cursor of prefix === DUE ? [this.dueCursor, this.retryCursor] : [this.tombstoneCursor]) {
-      cursor.nextMs = Math.min(cursor.nextMs, dueMs);
-      if (compareKeys(before, cursor.lastRecord) < 0) cursor.lastRecord = before;
-    }
+    for (const cursor of prefix === DUE ? [this.dueCursor, this.retryCursor] : [this.tombstoneCursor])
+      rewind(cursor, dueMs);
   }
 }
 

@@ -206,8 +206,11 @@ it('passes many removed entries in several steps, and misses no entry behind or 
   index.remove(index.next(index.dueCursor, 1999, 2000));
   const step = () => index.next(index.retryCursor, 2000, 10).map(({ dueMs }) => dueMs);
   expect(step()).toEqual([]);
-  index.add(p1, key('late'), 100);
   const found: number[] = [];
-  while (index.retryCursor.nextMs <= 2000) found.push(...step());
-  expect(found).toEqual([100, 2000]);
+  for (const ms of [100, 101, 102]) {
+    index.add(p1, key('late'), ms);
+    found.push(...step());
+  }
+  expect(found).toEqual([2000]);
+  expect(step()).toEqual([100, 101, 102]);
 });
