@@ -1,4 +1,5 @@
 /** `npm run gate`. Exits with 1 unless all chosen stages have passed, and with 2 on a wrong argument. */
+import { execSync } from 'node:child_process';
 import { formatTable } from '../../bench/report/table.ts';
 import { messageOf } from '../../src/contracts/errors.ts';
 import { Gate } from './gate.ts';
@@ -28,6 +29,8 @@ const chosen = STAGES.filter(({ name }) => names.length === 0 || names.includes(
 const gate = new Gate('.', STAGES, say);
 gate.save();
 try {
+  // The fingerprints are taken by now. A file that has changed since the last build must not pass as tested.
+  execSync('npm run --silent build', { stdio: 'inherit' });
   if (!args.includes('--status')) for (const stage of chosen) await gate.run(stage, interruption.signal);
 } catch (error) {
   say(`\n${messageOf(error)}\nThe same command resumes with the first step that has no result.`);

@@ -38,6 +38,9 @@ export async function runStep(root: string, step: Step, fingerprint: string, sig
     );
     // The simulator exits with 0 when it is interrupted.
     signal.throwIfAborted();
+    const counts = step.counts ?? countsIn(report, tally);
+    if (passed && args.includes('--runs') && counts.seeds !== Number(args[args.indexOf('--runs') + 1]))
+      throw new Error(`interrupted after ${counts.seeds} seeds`);
     const seconds = Math.round((performance.now() - startMs) / 1000);
     return {
       fingerprint,
@@ -45,7 +48,7 @@ export async function runStep(root: string, step: Step, fingerprint: string, sig
       command,
       commit: commitOf(root),
       seconds,
-      counts: step.counts ?? countsIn(report, tally),
+      counts,
     };
   } finally {
     rmSync(folder, { recursive: true });

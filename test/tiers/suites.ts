@@ -66,7 +66,7 @@ export const SUITES: readonly Suite[] = [
     needs: ['redis', 'redis-clients'],
     reads: ['test/programs/', '.ci/redis-clients/'],
   },
-  { name: 'membership', tier: 'gate', isSerial: true, paths: ['test/cluster/membership/'] },
+  { name: 'membership', tier: 'gate', isSerial: true, paths: ['test/cluster/membership/'], needs: ['history'] },
   {
     name: 'failures',
     tier: 'gate',
@@ -83,7 +83,7 @@ export const SUITES: readonly Suite[] = [
     tier: 'gate',
     isSerial: true,
     paths: ['test/cluster/package/'],
-    needs: ['containers'],
+    needs: ['containers', 'redis'],
     reads: ['deploy/'],
   },
   {

@@ -18,13 +18,19 @@ const OPERATIONS_MIN = {
   'agreed put acknowledged': 5,
   'agreed get answered': 5,
 };
+const ROUNDS_MAX = 5;
+
+const tooRare = (counts: Readonly<Record<string, number>>) =>
+  Object.entries(OPERATIONS_MIN).filter(([kind, least]) => (counts[kind] ?? 0) < least);
 
 it('five nodes lose nothing and agree again after links were cut between them', async () => {
+  let rounds = 0;
   const { operations, faults, violations, surprises } = await runFaults({
     ...{ seed: SEED, faultsMs: 0, kinds: KINDS, pace: 'brisk' },
-    isEnough: (counts) => Object.entries(OPERATIONS_MIN).every(([kind, least]) => (counts[kind] ?? 0) >= least),
+    isEnough: (counts) => ++rounds === ROUNDS_MAX || tooRare(counts).length === 0,
   });
   expect({ violations, surprises }).toEqual({ violations: [], surprises: [] });
+  expect(tooRare(operations)).toEqual([]);
   expect(Object.keys(faults)).toEqual(KINDS.toSorted());
   // Otherwise no fault has hit a write.
   expect(Object.keys(operations)).toContainEqual(expect.stringMatching(/^(blind )?put (unknown|refused)$/));

@@ -11,6 +11,8 @@ const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const BIN = 'node_modules/.bin';
 /** Comes between the output of two blocks, and is part of neither. */
 const MARK = '--- next block ---';
+/** Ends the shell's process group if the test is killed. It is no job of that shell, so pages may use `wait`. */
+const WATCHDOG = '( (while kill -0 $PPID; do sleep 1; done; kill -9 0) &> /dev/null & )\n';
 /** Some pages start several nodes, one after another. */
 export const PAGE_MS = 300_000;
 
@@ -20,7 +22,7 @@ export const PAGE_MS = 300_000;
  */
 export async function paste(commands: readonly Command[], cwd: string): Promise<void> {
   const script = commands.map(({ code }) => `${code}\necho; echo '${MARK}'\n`).join('');
-  const shell = spawn('bash', ['-eo', 'pipefail', '-c', script], {
+  const shell = spawn('bash', ['-eo', 'pipefail', '-c', WATCHDOG + script], {
     cwd,
     env: { ...process.env, PATH: `${join(cwd, BIN)}:${process.env.PATH}` },
     stdio: ['ignore', 'pipe', 'pipe'],
