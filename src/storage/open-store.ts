@@ -225,10 +225,13 @@ function recordsAt(position: LogPosition, group: LogGroup): readonly LogRecord[]
   }
 }
 
+export const HOW_TO_REFILL =
+  'Set the folder aside and start with an empty one: the node then fetches everything from the other owners.';
+
 function damage(position: LogPosition, what: string): FatalError {
   return new FatalError(
     `The log is damaged in ${position.segment.name} at offset ${position.offset}: ${what}. ` +
-      'This node cannot start with this data. Set the folder aside and start with an empty one: the node then fetches everything from the other owners.',
+      `This node cannot start with this data. ${HOW_TO_REFILL}`,
   );
 }
 

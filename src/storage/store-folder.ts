@@ -6,7 +6,7 @@ import { diskSpaceOf, isNoSpace, makeFolder, syncFolder } from './disk.ts';
 import type { StorageEngine } from './engine.ts';
 import { lockFolder } from './folder-lock.ts';
 import { FileLogDevice, removeHalfCreated } from './log/file-log-device.ts';
-import { openStore } from './open-store.ts';
+import { HOW_TO_REFILL, openStore } from './open-store.ts';
 import { Prefetcher } from './prefetcher.ts';
 import { CompactingTable } from './state/compacting-table.ts';
 import { Compactor } from './state/compactor.ts';
@@ -146,7 +146,8 @@ function causeOf(folder: string, failure: StoreError): Error {
 
 function fatal(folder: string, error: unknown, what = ''): FatalError {
   if (error instanceof FatalError) return error;
-  const reason = messageOf(error);
+  const found = messageOf(error);
+  const reason = found.startsWith('Stored data ') ? `${found.replace(/\.$/, '')}. ${HOW_TO_REFILL}` : found;
   const message = isNoSpace(error) ? `no space left on ${folder}` : `data folder ${folder}${what}: ${reason}`;
   return new FatalError(message, 1, { cause: error });
 }

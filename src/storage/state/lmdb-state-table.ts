@@ -1,6 +1,7 @@
 import { mkdir, open as openFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { open, type RootDatabase } from 'lmdb';
+import { StoreError } from '../../contracts/errors.ts';
 import type { CountedTable, StateEntry, StateSpace, StateWrite } from '../devices.ts';
 import {
   type CopyOnWrite,
@@ -30,6 +31,8 @@ export const STATE_FILE = 'state.mdb';
  *
  * - `overlappingSync: false`: otherwise a value can be read before it is durable, and stays visible after a failed
  *   flush.
+ * - `eventTurnBatching: false`: otherwise each commit has a promise that no caller gets, whose rejection ends the
+ *   process. A `batch` is one transaction either way.
  * - `mapSize`: address space only, the file grows with its content; remapping a growing file would stall readers.
  * - no `useWritemap`: a stray pointer could damage the file.
  * - `noReadAhead`, unless a tool reads the whole file: a lookup would read 800 KiB instead of 15, and evict as much.
@@ -71,6 +74,7 @@ export class LmdbStateTable implements CountedTable {
         encoding: 'binary',
         keyEncoding: 'binary',
         overlappingSync: false,
+        eventTurnBatching: false,
         // lmdb-js documents this option, but its types lack it.
         ...{ noReadAhead: !isReadWhole },
         mapSize: MAP_BYTES,
@@ -133,9 +137,9 @@ export class LmdbStateTable implements CountedTable {
   }
 
   async write(batch: readonly StateWrite[]): Promise<void> {
-    await this.preallocate(batch);
     const checks: Promise<boolean>[] = [];
     try {
+      await this.preallocate(batch);
       const committed = this.database.batch(() => {
         for (const { key, value, isLast, onMissing } of batch) {
           if (onMissing !== undefined) checks.push(this.database.ifNoExists(key, doNothing));
@@ -149,7 +153,7 @@ export class LmdbStateTable implements CountedTable {
       for (const [i, write] of batch.filter(({ onMissing }) => onMissing).entries())
         if (areMissing[i]) write.onMissing?.();
     } catch (error) {
-      throw await reasonOf(error);
+      throw explained(await reasonOf(error));
     }
   }
 
@@ -234,6 +238,16 @@ const AMPLE_BYTES = 256 << 20;
 const MAP_BYTES = 2 ** 38;
 /** Space that counts as free, but that a copy-on-write file system may need for its own trees. */
 const COPIED_BYTES = 2 << 20;
+
+/** LMDB's errors for a damaged tree. lmdb-js reports a batch's last error, which is `BAD_TXN` after any of them. */
+const DAMAGE = /^MDB_(PAGE_NOTFOUND|CORRUPTED|CURSOR_FULL|PAGE_FULL|PROBLEM|BAD_TXN)/;
+
+function explained(error: unknown): unknown {
+  const name = error instanceof Error ? DAMAGE.exec(error.message)?.[0] : undefined;
+  if (name === undefined) return error;
+  const detail = `Stored data is damaged: a page of the state file cannot be changed (${name}).`;
+  return new StoreError('storage-failed', detail, { outcome: 'unknown' });
+}
 
 /** Unwraps lmdb-js's error. Its `commitError` is a promise that counts as unhandled unless it is awaited. */
 async function reasonOf(error: unknown): Promise<unknown> {
