@@ -36,6 +36,8 @@ import type { StoreLimits, StoreSettings } from './store-options.ts';
 export class Checkpointer {
   count = 0;
   bytes = 0;
+  /** Called in the step in which a checkpoint releases its memtable. */
+  onReleased = (): void => {};
   private moved = 0;
   private wasMisled = false;
 
@@ -107,6 +109,7 @@ export class Checkpointer {
     this.moved = 0;
     this.completed = through ?? this.completed;
     this.count++;
+    this.onReleased();
     await this.rewriteMarks();
     return true;
   }

@@ -349,6 +349,10 @@ export class StorageEngine implements Store, WatchedStore {
     if (this.timer !== undefined) this.startCheckpoint();
   }
 
+  dropSpareSegments(): void {
+    this.log.dropSpares().catch((error: unknown) => this.fail(error));
+  }
+
   checkpointLater(): void {
     if (this.checkpointing !== undefined) return;
     const { clock, limits } = this.settings;

@@ -27,6 +27,7 @@ import {
 import { loadHashes } from '../system/hash.ts';
 import { systemClock } from '../system/system-clock.ts';
 import type { StorageEngine } from './engine.ts';
+import { objectStateKey } from './state/state-format.ts';
 import { openStoreFolder } from './store-folder.ts';
 
 const { checksum32 } = await loadHashes();
@@ -126,6 +127,42 @@ describe('a store whose disk is full', () => {
     await next.store.close();
   });
 
+  it('does not offer the space that a checkpoint has taken, while the next check of the disk is pending', async () => {
+    const state = new MemoryStateTable();
+    state.space = () => ({ bytes: state.get(objectStateKey(p1, key('a'))) ? 70_000 : 8192, reusable: 0, ahead: 0 });
+    let checks = 0;
+    const space = async () => (checks++ < 1 ? { free: 1_100_000, total: 1e9 } : new Promise<never>(() => {}));
+    const { store, clock } = await openTestStore({ state, disk: { name: 'data', space, keptBytes: 1_000_000 } });
+    expect(store.hasSpaceFor(60_000)).toBe(true);
+    store.apply(p1, key('a'), Buffer.alloc(60_000), []);
+    await checkpointed(store, clock);
+    expect([store.hasSpaceFor(20_000), store.hasSpaceFor(60_000)]).toEqual([true, false]);
+    await store.close();
+  });
+
+  it('gives up spare segments once removals have freed space only within the state', async () => {
+    const [log, state] = [new MemoryLogDevice(1024), new MemoryStateTable()];
+    let [free, reusable] = [1e6, 0];
+    state.space = () => ({ bytes: 1e6, reusable, ahead: 0 });
+    const disk = { name: 'data', space: async () => ({ free, total: 2e6 }), keptBytes: 0 };
+    const { store, clock } = await openTestStore({ log, state, disk });
+    const segmentsAfterRemoving = async (name: string): Promise<number> => {
+      store.apply(p1, key(name), undefined, []);
+      await checkpointed(store, clock);
+      await turn();
+      expect(store.hasSpaceFor(700)).toBe(false);
+      clock.advance(1000);
+      await turn();
+      return (await log.list()).length;
+    };
+    for (let i = 0; i < 6; i++) await store.durable(store.apply(p1, key(`${i}`), Buffer.alloc(700), []), 'flush');
+    free = 100;
+    expect(await segmentsAfterRemoving('0')).toBe(5);
+    reusable = 500_000;
+    expect(await segmentsAfterRemoving('1')).toBe(2);
+    await store.close();
+  });
+
   it('closes, and finds all of it at the next start', async () => {
     const { store, log, state, clock } = await openFull();
     store.apply(p1, key('a'), bytes('x'), [dot(1)]);
@@ -144,21 +181,19 @@ describe('a store whose disk is full', () => {
 
 const why = WHY_NO_SMALL_DISK === undefined ? '' : ` (${WHY_NO_SMALL_DISK})`;
 describe.skipIf(WHY_NO_SMALL_DISK !== undefined)(`a small disk${why}`, () => {
-  /** Small against the reserve of 2 MiB. Larger ones may stay rejected after removals: an open fault in docs/guarantees.md. */
-  const VALUE_BYTES = 100_000;
+  const VALUE_BYTES = 500_000;
   const WAIT = { timeout: 20_000, interval: 20 };
   let disk: SmallDisk;
   let store: StorageEngine;
   let names: string[];
   const failures: Error[] = [];
-  const open = (): Promise<StorageEngine> =>
-    openStoreFolder({
-      folder: join(disk.folder, 'data'),
-      clock: systemClock,
-      logger: new TestLogger(),
-      checksum32,
-      failed: (error) => void failures.push(error),
-    });
+  let logger: TestLogger;
+  function open(): Promise<StorageEngine> {
+    logger = new TestLogger();
+    const failed = (error: Error): void => void failures.push(error);
+    return openStoreFolder({ folder: join(disk.folder, 'data'), clock: systemClock, logger, checksum32, failed });
+  }
+  const isReportedFull = () => logger.lines.at(-1)?.message.startsWith('no space left');
   beforeEach(async () => {
     disk = mountSmallDisk(40);
     store = await open();
@@ -192,7 +227,8 @@ describe.skipIf(WHY_NO_SMALL_DISK !== undefined)(`a small disk${why}`, () => {
         continue;
       }
       await emptied();
-      await new Promise((resolve) => setImmediate(resolve));
+      // The log returns its space only after the checkpoint.
+      await vi.waitFor(() => expect(store.hasSpaceFor(VALUE_BYTES) || isReportedFull()).toBe(true), WAIT);
       if (!store.hasSpaceFor(VALUE_BYTES)) return names.length - before;
     }
   }
@@ -209,7 +245,7 @@ describe.skipIf(WHY_NO_SMALL_DISK !== undefined)(`a small disk${why}`, () => {
   }
 
   it('takes values up to what is kept free, and more after some were removed, also by the next process', async () => {
-    expect(await fill()).toBeGreaterThan(200);
+    expect(await fill()).toBeGreaterThan(40);
     for (let round = 0; round < 3; round++) {
       const removed = Math.floor(names.length / 2);
       await removeHalf();
@@ -224,9 +260,8 @@ describe.skipIf(WHY_NO_SMALL_DISK !== undefined)(`a small disk${why}`, () => {
   }, 60_000);
 
   it('that others fill up takes removals to the end, and values once they make room', async () => {
-    const largeBytes = 500_000;
     for (let i = 0; i < 20; i++)
-      await store.durable(store.apply(p1, key(`${i}`), Buffer.alloc(largeBytes), []), 'flush');
+      await store.durable(store.apply(p1, key(`${i}`), Buffer.alloc(VALUE_BYTES), []), 'flush');
     await emptied();
     const other = join(disk.folder, 'other');
     takeAll(other);
@@ -235,7 +270,7 @@ describe.skipIf(WHY_NO_SMALL_DISK !== undefined)(`a small disk${why}`, () => {
     await emptied();
     expect(store.stats().objects).toBe(0);
     rmSync(other);
-    await vi.waitFor(() => expect(store.hasSpaceFor(largeBytes)).toBe(true), WAIT);
+    await vi.waitFor(() => expect(store.hasSpaceFor(VALUE_BYTES)).toBe(true), WAIT);
   }, 60_000);
 
   it('without any room refuses a start with the reason, unless what was half created makes some', async () => {

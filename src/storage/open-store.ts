@@ -55,6 +55,7 @@ export async function openStore(options: StoreOptions): Promise<StorageEngine> {
   };
   const { last, replayed, endOffset, tornEnd } = await replayLog(settings, segments, completed ?? 0, take, logged);
   const spaceMonitor = new SpaceMonitor(settings, contents, checkpointer);
+  checkpointer.onReleased = () => spaceMonitor.update();
   const hasSpare = segments.some((one) => !replayed.includes(one) && one.bytes === settings.log.segmentBytes);
   const mayGrow = replayed.length <= KEPT_SEGMENTS_MAX && hasSpare && (await spaceMonitor.hasAmpleSpace());
   const isReadOnly = !(await mayWrite());

@@ -59,6 +59,14 @@ describe('the room for more', () => {
     expect(spaceBudget(figures({ disk, state }), KEPT).added).toBeGreaterThan(16 * MIB);
   });
 
+  it('leaves as much on the disk as a value takes, until twice the reserve is free within the state', () => {
+    const disk = { free: MIB, total: 40 * MIB };
+    const budget = (reusable: number) =>
+      spaceBudget(figures({ disk, state: { bytes: 32 * MIB, reusable, ahead: 0 } }), 2 * MIB);
+    expect(budget(3 * MIB)).toMatchObject({ added: MIB / 2, addedLater: MIB / 2 });
+    expect(budget(4 * MIB).added).toBeGreaterThan(0.9 * MIB);
+  });
+
   it('is for removals what the log can take', () => {
     expect(spaceBudget(figures({ disk: { free: 0, total: 10_240 * MIB } }), KEPT).logged).toBe(32 * MIB);
   });

@@ -18,6 +18,8 @@ export class SpaceMonitor {
   free: number | undefined;
   total: number | undefined;
   bytesForMoves: number | undefined;
+  /** The latest check of the disk, and what the state took just before it. */
+  private checked: { readonly disk: DiskSpace; readonly stateBytes: number } | undefined;
   private watched: WatchedStore | undefined;
   private timer: Timer | undefined;
   /** The size of the latest change that was rejected. 0 once there is space for it. */
@@ -48,7 +50,9 @@ export class SpaceMonitor {
     this.isPolling = true;
     this.timer?.cancel();
     try {
-      this.decide(disk, await disk.space());
+      const stateBytes = allocatedBytes(this.settings.state.space());
+      this.checked = { stateBytes, disk: await disk.space() };
+      this.update();
     } catch (error) {
       if (!this.hasFailed) logger.warn({ err: error }, 'the room on the disk cannot be told');
       this.hasFailed = true;
@@ -83,23 +87,34 @@ export class SpaceMonitor {
     return space !== undefined && space.free > needed + Math.max(disk.keptBytes, defaultReserve(space.total));
   }
 
-  private decide({ name, keptBytes }: DiskOptions, disk: DiskSpace): void {
-    if (this.watched === undefined) return;
+  /**
+   * Sets the limits from the latest check, less what the state has taken since. Call it when a checkpoint releases its
+   * memtable: the old limits would offer the same space again.
+   */
+  update(): void {
+    const { checked, settings, watched } = this;
+    if (checked === undefined || settings.disk === undefined || watched === undefined) return;
+    const state = settings.state.space();
+    // A compaction's copy counts for the state only in the end, long after it has taken its space.
+    const taken = settings.compaction?.isRunning ? 0 : Math.max(0, allocatedBytes(state) - checked.stateBytes);
+    const disk = { ...checked.disk, free: Math.max(0, checked.disk.free - taken) };
+    const { unwrittenBytes } = this.checkpointer;
+    this.decide(settings.disk, { disk, state, log: watched.logSpace, unwrittenBytes }, watched);
+  }
+
+  private decide({ name, keptBytes }: DiskOptions, space: SpaceFigures, watched: WatchedStore): void {
+    const { disk, state } = space;
     this.free = disk.free;
     this.total = disk.total;
-    const { contents, settings, watched } = this;
+    const { contents, settings } = this;
     const reserve = keptBytes === 0 ? defaultReserve(disk.total) : keptBytes;
     // Hysteresis: a full disk needs extra space before writes resume, or each checkpoint would flip the result.
     const wanted = this.isFull ? reserve * RESUME_FACTOR : reserve;
-    const space = {
-      disk,
-      state: settings.state.space(),
-      log: watched.logSpace,
-      unwrittenBytes: this.checkpointer.unwrittenBytes,
-    };
-    const { added, logged, addedLater } = spaceBudget(space, wanted);
+    const { added, logged, addedLater, spare } = spaceBudget(space, wanted);
     const isFull = addedLater < this.rejectedBytes;
     if (!isFull) this.rejectedBytes = 0;
+    // The spares go only when removals have not helped: any sooner, the state would take their space for good.
+    else if (state.reusable >= state.bytes / 4 && spare >= this.rejectedBytes) watched.dropSpareSegments();
     const leaving = (bytes: number): number => contents.storedBytes + spaceBudget(space, bytes).added;
     // A large reserve may be more than was ever free. That must not block the changes that free space.
     const least = Math.min(reserve, defaultReserve(disk.total));
@@ -130,7 +145,10 @@ export interface WatchedStore {
   readonly logSpace: LogSpace;
   /** Called when space is short: changes must reach the state before the disk fills, and removals free space. */
   checkpointNow(): void;
+  dropSpareSegments(): void;
 }
+
+const allocatedBytes = ({ bytes, ahead }: StateSpace): number => bytes + ahead;
 
 const POLL_MS = 1000;
 const RESUME_FACTOR = 1.25;
@@ -178,13 +196,17 @@ export interface SpaceBudget {
  *    state, the larger that part: so removals free space again, however much of the state large values have taken.
  *    Most of it is waived once about twice the reserve is free within the state. Replaced pages of collections make the
  *    file grow into the reserve, and it does not shrink when they are swept.
- * 4. Removals only need space in the log: the state reserves some for them.
+ * 4. Until twice the reserve is free within the state, changes leave as much on the disk as they take, up to `reserve`.
+ *    If a value made the file take the last space, then by (1) no removal could make room for another of its size.
+ * 5. Removals only need space in the log: the state reserves some for them.
  */
 export function spaceBudget({ disk, state, log, unwrittenBytes }: SpaceFigures, reserve: number): SpaceBudget {
   const outside =
     Math.max(reserve / 16, reserve / 2 - state.reusable / 4) * Math.max(0, 1 - (2 * state.reusable) / state.bytes);
   const free = disk.free + state.ahead;
-  const left = free - unwrittenBytes - outside;
+  const isCrowded = state.reusable - unwrittenBytes < 2 * reserve;
+  const usable = (bytes: number): number => bytes - Math.max(outside, isCrowded ? Math.min(reserve, bytes / 2) : 0);
+  const left = usable(free - unwrittenBytes);
   const spare = free - unwrittenBytes + log.reclaimable + state.reusable - reserve;
   // Changes beyond the current segments take twice the disk space: in a new segment, then in the state.
   const fits = Math.min(left, Math.max(log.ready, (left + log.ready - log.segmentBytes) / 2));
@@ -192,7 +214,7 @@ export function spaceBudget({ disk, state, log, unwrittenBytes }: SpaceFigures, 
     added: Math.min(fits, spare),
     logged: Math.max(fits, log.ready),
     // By then the content of the memtables may have gone to free pages of the state.
-    addedLater: Math.min(free + log.reclaimable - outside, spare),
+    addedLater: Math.min(usable(free + log.reclaimable), spare),
     spare,
   };
 }

@@ -26,6 +26,8 @@ export class SegmentRing {
   private last: Sequence = 0;
   private nextNumber: number;
   private making: Promise<void> | undefined;
+  /** Never rejects. */
+  private dropping: Promise<void> | undefined;
   private isClosing = false;
 
   private constructor(
@@ -129,7 +131,9 @@ export class SegmentRing {
   /** Frees disk space: deletes all spares but one, and that too if writing to it would allocate blocks. */
   async dropSpares(): Promise<void> {
     const kept = this.settings.disk?.copiesOnWrite ? 0 : 1;
-    for (const spare of this.spares.splice(kept)) await spare.remove();
+    const removals = this.spares.splice(kept).map((spare) => spare.remove());
+    if (removals.length > 0) this.dropping = Promise.allSettled([this.dropping, ...removals]).then(() => {});
+    await Promise.all(removals);
   }
 
   /** Turns a full disk into an error, because the store closes. */
@@ -139,6 +143,7 @@ export class SegmentRing {
 
   async close(): Promise<void> {
     await this.making;
+    await this.dropping;
     await this.device.close();
   }
 

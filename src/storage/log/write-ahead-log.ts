@@ -82,6 +82,10 @@ export class WriteAheadLog {
     return this.segments.recycle(through);
   }
 
+  dropSpares(): Promise<void> {
+    return this.segments.dropSpares();
+  }
+
   beginClose(): void {
     this.isClosing = true;
     this.probeTimer?.cancel();
