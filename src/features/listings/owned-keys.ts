@@ -114,6 +114,8 @@ const SCAN_BYTES = 64 * 1024;
 export const PAGE_BYTES = 1024 * 1024;
 /** Larger objects are read again for the page, since not all scanned keys will be listed. */
 const KEPT_BYTES = 4096;
+/** How many values of a page are prefetched at once. They may turn out too large for it. */
+const PREFETCHES_MAX = 16;
 
 /**
  * Lists this node's keys in some of its partitions. Errors: conflict (as `Ownership.check`), storage-failed.
@@ -152,7 +154,7 @@ export async function scanOwned(deps: CoordinatorDeps, request: ListRequest, wit
     scans = scans.filter(isServed);
   }
   const page = cutPage(keysOf(scans, found), scans, request);
-  const { entries, next } = hasContainers(listed) ? withContainers(deps, page, request) : page;
+  const { entries, next } = hasContainers(listed) ? await withContainers(deps, page, request, endMs) : page;
   // The scan reads only the outline of a large value, so damage within one has not shown until now.
   scans = scans.filter(isServed);
   return { entries: keysOf(scans, entries), next, partitions: scans.map(({ partition }) => partition) };
@@ -302,15 +304,25 @@ class PartitionScan {
   }
 }
 
-/** The page ends where the values exceed the limit. */
-function withContainers(
-  { replicas }: CoordinatorDeps,
+/** The page ends where the values exceed the limit. After `endMs`, it no longer queues for prefetches. */
+async function withContainers(
+  { replicas, store, clock }: CoordinatorDeps,
   page: KeyPage<ScannedKey>,
   { listed, order }: ListRequest,
-): KeyPage<ScannedKey> {
+  endMs: number,
+): Promise<KeyPage<ScannedKey>> {
   const entries: ScannedKey[] = [];
   let bytes = 0;
-  for (const scanned of page.entries) {
+  let prefetchedUntil = 0;
+  for (const [i, scanned] of page.entries.entries()) {
+    if (i >= prefetchedUntil && scanned.container === undefined && store.isCold && clock.monotonicMs() < endMs) {
+      // The values so far tell how many more will probably fit.
+      const fitting = bytes === 0 ? 0 : Math.floor((i * Math.max(0, PAGE_BYTES - bytes)) / bytes);
+      const unread = page.entries.slice(i, i + fitting + 1).filter(({ container }) => container === undefined);
+      const group = unread.slice(0, PREFETCHES_MAX);
+      prefetchedUntil = page.entries.indexOf(group.at(-1) ?? scanned, i) + 1;
+      await Promise.all(group.map(({ partition, key }) => store.prefetch(partition, key)));
+    }
     const { partition, key, container = containerNow(replicas.of(partition), key) } = scanned;
     if (container === undefined) continue;
     bytes += listedBytes(container, listed === 'values');

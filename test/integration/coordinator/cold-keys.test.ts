@@ -11,6 +11,7 @@ let outsider: string;
 let hanging: readonly string[];
 let held: (() => void)[];
 let hasFaults: boolean;
+let touched = 0;
 
 const keysAt = (id = '') => cluster.node(id).api.keys;
 const isStored = (id: string): boolean => cluster.store(id).read(partition(0), objectKey('b', 'cold')) !== undefined;
@@ -25,7 +26,10 @@ beforeEach(async () => {
   [hanging, held, hasFaults] = [[], [], true];
   let faults = 0;
   for (const id of cluster.ids) {
-    const touch = () => new Promise<void>((end) => (hanging.includes(id) ? held.push(end) : end()));
+    const touch = (keys: readonly Uint8Array[]) => {
+      touched += keys.length;
+      return new Promise<void>((end) => (hanging.includes(id) ? held.push(end) : end()));
+    };
     cluster.pageCaches.set(id, { faults: () => (hasFaults ? ++faults : faults), touch, threads: 2 });
   }
   await cluster.start();
@@ -82,4 +86,15 @@ it('a pending prefetch causes no others after the last page fault', async () => 
   await cluster.pass(3000);
   await cluster.settle(keysAt(outsider).get(get('other', { r: 3, sloppy: false })));
   expect(held).toHaveLength(1);
+});
+
+it('a listing prefetches the large values of its page, and a listing of keys none', async () => {
+  for (const key of 'abcdefgh') await cluster.settle(keysAt(outsider).write(put(key, 'v'.repeat(400_000))));
+  await cluster.pass(30_000);
+  const list = (values: boolean) =>
+    cluster.settle(keysAt(outsider).list({ bucket: 'b', limit: 100, values, r: 1, timeoutMs: 2000 }));
+  touched = 0;
+  expect([(await list(false)).entries.length, touched]).toEqual([8, 0]);
+  // The third value is read to find that the page is full.
+  expect([(await list(true)).entries.length, touched]).toEqual([2, 3]);
 });
