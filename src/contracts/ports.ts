@@ -411,6 +411,7 @@ export interface StoreStats {
   readonly memtableEntries: number;
   readonly stateBytes: number;
   readonly stateFreeBytes: number;
+  readonly readAheadErrors: number;
   /** Undefined if they are unknown. */
   readonly diskFreeBytes: number | undefined;
   readonly diskBytes: number | undefined;

@@ -299,6 +299,11 @@ function storageMetrics({ gauge, flag, total }: Metrics, { replicas }: Node, sto
   );
   gauge('store_state_bytes', 'Size of the state file.', stat('stateBytes'));
   gauge('store_state_free_bytes', 'Free space within the state file, which writes reuse.', stat('stateFreeBytes'));
+  total(
+    'store_read_ahead_errors',
+    'Failed attempts to read pages of the state file before they are needed',
+    stat('readAheadErrors'),
+  );
   flag('store_compacting', '1 while the state file is being compacted.', () => store.compaction?.isRunning);
   total('store_compactions', 'Compactions of the state file', () => store.compaction?.completed ?? 0);
   total('store_compaction_failures', 'Failed compactions of the state file', () => store.compaction?.failures ?? 0);

@@ -80,6 +80,8 @@ export interface PageCache {
   touch(keys: readonly Uint8Array[]): Promise<void>;
   /** How many calls of `touch` may run at once. */
   readonly threads: number;
+  /** How many reads have failed without rejecting. */
+  readonly errors?: number;
   /** Like `touch`, for keys that are not known yet. */
   readAhead?(range: ScanRange): Promise<void>;
   /** Reads the whole table, if it fits into memory. Never rejects. */

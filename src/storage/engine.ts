@@ -293,6 +293,7 @@ export class StorageEngine implements Store, WatchedStore {
       memtableEntries: contents.entries,
       stateBytes: state.bytes,
       stateFreeBytes: state.reusable,
+      readAheadErrors: this.settings.pageCache.errors ?? 0,
       diskFreeBytes: spaceMonitor.free,
       diskBytes: spaceMonitor.total,
       bytesForMoves: spaceMonitor.bytesForMoves,

@@ -89,7 +89,9 @@ function withCompaction(
 ): Pick<StoreOptions, 'state' | 'compaction' | 'pageCache'> {
   const files = new StateFiles(folder, table, limits.batchEntries);
   const pageCache = pageCacheOf(files, logger);
-  const state = new CompactingTable(table, () => files.createCopy(), limits, new Prefetcher({ clock, pageCache }));
+  const prefetcher = new Prefetcher({ clock, pageCache });
+  files.coldReads.isCold = () => prefetcher.isCold;
+  const state = new CompactingTable(table, () => files.createCopy(), limits, prefetcher);
   const diskFreeBytes = async (): Promise<number> => (await diskSpaceOf(folder)).free;
   // Checkpoints free about this much and soon use it again, so a compaction would gain nothing.
   const gainBytesMin = 2 * limits.checkpointBytes;

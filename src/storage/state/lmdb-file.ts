@@ -102,7 +102,7 @@ const PAGE_SIZE_AT = 48;
 const ROOT_AT = 136;
 const LAST_PAGE_AT = 144;
 const TRANSACTION_AT = 152;
-const META_BYTES = 160;
+export const META_BYTES = 160;
 const NO_ROOT = 0xffff_ffff_ffff_ffffn;
 
 /**
@@ -144,13 +144,24 @@ export async function removeHalfCreated(path: string): Promise<void> {
   if (size < META_PAGES * PAGE_BYTES) await rm(path, { force: true });
 }
 
-/** The root page of the latest transaction. */
-export async function rootOf(file: FileHandle): Promise<{ readonly root: number; readonly pageBytes: number }> {
+export interface Root {
+  /** The root page of the latest transaction. Undefined if the table is empty. */
+  readonly root: number | undefined;
+  readonly pageBytes: number;
+}
+
+export async function rootOf(file: FileHandle): Promise<Root> {
   const first = await readAt(file, 0, META_BYTES);
-  const pageBytes = first.readUInt32LE(PAGE_SIZE_AT);
-  const second = await readAt(file, pageBytes, META_BYTES);
+  return latestRoot(first, await readAt(file, pageBytesOf(first), META_BYTES));
+}
+
+export const pageBytesOf = (meta: Buffer): number => meta.readUInt32LE(PAGE_SIZE_AT);
+
+/** Chooses between the two meta pages. */
+export function latestRoot(first: Buffer, second: Buffer): Root {
   const meta = first.readBigUInt64LE(TRANSACTION_AT) > second.readBigUInt64LE(TRANSACTION_AT) ? first : second;
-  return { root: Number(meta.readBigUInt64LE(ROOT_AT)), pageBytes };
+  const root = meta.readBigUInt64LE(ROOT_AT);
+  return { root: root === NO_ROOT ? undefined : Number(root), pageBytes: pageBytesOf(first) };
 }
 
 export interface PageNode {
@@ -161,7 +172,7 @@ export interface PageNode {
 }
 
 /**
- * Throws unless it is a page of the tree.
+ * A branch or a leaf. The layout is LMDB's own, so `package.json` names an exact version of `lmdb`.
  *
  * ```
  * page   = [18 bytes][u16 kind: 1 branch, 2 leaf][u16 bytes of the offsets][u16][u16 offset of each node]...
@@ -169,19 +180,58 @@ export interface PageNode {
  * leaf   = [u32 value bytes][u16 flags: 1 large][u16 key bytes][key][the value, or the u64 page of a large one]
  * ```
  */
-export function nodesIn(page: Buffer): { readonly isLeaf: boolean; readonly nodes: readonly PageNode[] } {
-  const kind = page.readUInt16LE(18) & 0xf;
-  if (kind !== 1 && kind !== 2) throw new Error('not a page of the tree');
-  const isLeaf = kind === 2;
-  const nodes = Array.from({ length: page.readUInt16LE(20) / 2 }, (_, i): PageNode => {
-    const at = PAGE_HEADER_BYTES + page.readUInt16LE(PAGE_HEADER_BYTES + 2 * i);
-    const valueAt = at + 8 + page.readUInt16LE(at + 6);
-    const key = page.subarray(at + 8, valueAt);
-    if (!isLeaf) return { key, page: page.readUIntLE(at, 6), valueBytes: 0 };
-    const isLarge = (page.readUInt16LE(at + 4) & 1) !== 0;
-    return { key, page: isLarge ? page.readUIntLE(valueAt, 6) : undefined, valueBytes: page.readUInt32LE(at) };
-  });
-  return { isLeaf, nodes };
+export class TreePage {
+  readonly isLeaf: boolean;
+  private readonly count: number;
+
+  /** Throws unless the bytes are a page of the tree. */
+  constructor(private readonly bytes: Buffer) {
+    const kind = bytes.readUInt16LE(18) & 0xf;
+    if (kind !== 1 && kind !== 2) throw new Error('not a page of the tree');
+    this.isLeaf = kind === 2;
+    this.count = bytes.readUInt16LE(20) >> 1;
+  }
+
+  nodes(first = 0, last = this.count - 1): readonly PageNode[] {
+    return Array.from({ length: last - first + 1 }, (_, i) => this.node(first + i));
+  }
+
+  node(index: number): PageNode {
+    const { bytes } = this;
+    const at = this.offsetOf(index);
+    const valueAt = at + 8 + bytes.readUInt16LE(at + 6);
+    const key = bytes.subarray(at + 8, valueAt);
+    if (!this.isLeaf) return { key, page: bytes.readUIntLE(at, 6), valueBytes: 0 };
+    const isLarge = (bytes.readUInt16LE(at + 4) & 1) !== 0;
+    return { key, page: isLarge ? bytes.readUIntLE(valueAt, 6) : undefined, valueBytes: bytes.readUInt32LE(at) };
+  }
+
+  /** The last node whose key is not after `key`, or else the first: a branch does not store its first key. */
+  indexOf(key: Uint8Array): number {
+    let [low, high] = [0, this.count - 1];
+    while (low < high) {
+      const middle = (low + high + 1) >> 1;
+      if (this.isAfter(middle, key)) high = middle - 1;
+      else low = middle;
+    }
+    return low;
+  }
+
+  /** Compares the node's key in place, so that a search allocates nothing. */
+  private isAfter(index: number, key: Uint8Array): boolean {
+    const { bytes } = this;
+    const at = this.offsetOf(index);
+    const length = bytes.readUInt16LE(at + 6);
+    for (let i = 0; i < length && i < key.length; i++) {
+      const difference = (bytes[at + 8 + i] ?? 0) - (key[i] ?? 0);
+      if (difference !== 0) return difference > 0;
+    }
+    return length > key.length;
+  }
+
+  private offsetOf(index: number): number {
+    return PAGE_HEADER_BYTES + this.bytes.readUInt16LE(PAGE_HEADER_BYTES + 2 * index);
+  }
 }
 
 export async function readAt(file: FileHandle, offset: number, length: number): Promise<Buffer> {

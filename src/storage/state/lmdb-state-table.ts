@@ -1,4 +1,4 @@
-import { mkdir, open as openFile } from 'node:fs/promises';
+import { type FileHandle, mkdir, open as openFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { open, type RootDatabase } from 'lmdb';
 import { StoreError } from '../../contracts/errors.ts';
@@ -12,19 +12,31 @@ import {
   withFileInMemory,
   writeZeros,
 } from '../disk.ts';
+import { LargeValues } from './large-values.ts';
 import {
   addedByRemovalsMax,
   addedPagesMax,
   checkHeader,
   countEntries,
   countPages,
+  PAGE_HEADER_BYTES,
   type PageCounts,
   removeHalfCreated,
+  TABLE_KEY_BYTES_MAX,
   writtenPagesMax,
 } from './lmdb-file.ts';
-import { isBefore, STORE_KEY } from './state-format.ts';
+import type { Extent } from './read-ahead.ts';
+import { isBefore, keyAfter, STORE_KEY } from './state-format.ts';
 
 export const STATE_FILE = 'state.mdb';
+
+/** What a table shares with the copies that replace it. */
+export interface ColdReads {
+  /** Whether values may be missing from memory. Only then is it worth reading them before LMDB does. */
+  isCold: () => boolean;
+  /** How many reads ahead of LMDB have failed. */
+  errors: number;
+}
 
 /**
  * The state as one LMDB environment. Why these options:
@@ -39,6 +51,8 @@ export const STATE_FILE = 'state.mdb';
  * - no compression, cache or encoding: values are checksummed bytes, and the memtable is the cache.
  */
 export class LmdbStateTable implements CountedTable {
+  coldReads: ColdReads = { isCold: () => false, errors: 0 };
+  private readonly largeValues: LargeValues;
   /** The number of free pages at the latest {@link releasePages}. */
   private freePages = 0;
   private readonly prefetches = new Set<Promise<void>>();
@@ -55,7 +69,10 @@ export class LmdbStateTable implements CountedTable {
 
     /** Whether writing to allocated pages needs free disk space. */
     readonly copyOnWrite: CopyOnWrite,
-  ) {}
+    file: FileHandle,
+  ) {
+    this.largeValues = new LargeValues(file, () => void this.coldReads.errors++);
+  }
 
   /** `isNew`: nothing was ever stored. A transaction with up to `removals` removals succeeds even on a full disk. */
   static async open(
@@ -82,11 +99,12 @@ export class LmdbStateTable implements CountedTable {
         maxReaders: 32,
       }),
     );
-    return new LmdbStateTable(path, database, fileBytes, removals, await copyOnWriteOf(path));
+    return new LmdbStateTable(path, database, fileBytes, removals, await copyOnWriteOf(path), await openFile(path));
   }
 
   /** Copies the value to Node's shared slab. `getBinary` would allocate an array: 1 us more, of 2.6 per read. */
   get(key: Uint8Array): Uint8Array | undefined {
+    if (this.coldReads.isCold()) this.largeValues.readSync(this.largeValues.find(key));
     const reused = this.database.getBinaryFast(key);
     if (reused === undefined) return undefined;
     const value = Buffer.allocUnsafe(reused.length);
@@ -96,10 +114,26 @@ export class LmdbStateTable implements CountedTable {
 
   async prefetch(keys: readonly Uint8Array[]): Promise<void> {
     if (!this.mayPrefetch) return;
-    const done = this.database.prefetch([...keys]);
+    const done = this.fetchPages(keys.filter((key) => key.length < TABLE_KEY_BYTES_MAX));
     this.prefetches.add(done);
     await done;
     this.prefetches.delete(done);
+  }
+
+  private async fetchPages(keys: readonly Uint8Array[]): Promise<void> {
+    // The search for a key's successor ends in the same leaf, but does not touch a large value page by page.
+    await this.database.prefetch(keys.map(keyAfter));
+    const touched: Uint8Array[] = [];
+    const extents: Extent[] = [];
+    for (const key of keys) {
+      const extent = this.largeValues.find(key);
+      if (extent === undefined) continue;
+      if (suitsPrefetch(extent)) touched.push(key);
+      else extents.push(extent);
+    }
+    await this.database.prefetch(touched);
+    // The caller has only one thread of the pool.
+    for (const extent of extents) await this.largeValues.read(extent);
   }
 
   /** Call it before the file is truncated: a thread that touched a page beyond its end would kill the process. */
@@ -109,9 +143,10 @@ export class LmdbStateTable implements CountedTable {
   }
 
   range(start: Uint8Array, end: Uint8Array, isReverse = false): Iterable<StateEntry> {
-    return this.database.getRange(
+    const entries = this.database.getRange(
       isReverse ? { start: end, end: start, reverse: true, exclusiveStart: true, inclusiveEnd: true } : { start, end },
     );
+    return this.coldReads.isCold() ? this.largeValues.readAlong(entries, start, end, isReverse) : entries;
   }
 
   /** A key takes 0.2 us. */
@@ -149,6 +184,7 @@ export class LmdbStateTable implements CountedTable {
         }
       });
       const [, areMissing] = await Promise.all([committed, Promise.all(checks)]);
+      this.largeValues.forgetPages();
       if (!areMissing.includes(true)) return;
       for (const [i, write] of batch.filter(({ onMissing }) => onMissing).entries())
         if (areMissing[i]) write.onMissing?.();
@@ -171,6 +207,7 @@ export class LmdbStateTable implements CountedTable {
   async close(): Promise<void> {
     await this.endPrefetches();
     await this.database.close();
+    await this.largeValues.close();
   }
 
   pages(): PageCounts {
@@ -212,6 +249,7 @@ export class LmdbStateTable implements CountedTable {
     if (record !== undefined) {
       await this.database.put(STORE_KEY, record);
       this.database.resetReadTxn();
+      this.largeValues.forgetPages();
     }
     this.freePages = free;
   }
@@ -228,6 +266,18 @@ export class LmdbStateTable implements CountedTable {
     }
   }
 }
+
+/**
+ * lmdb-js's prefetch takes many values in one call, but waits for each page. And it counts their pages without the
+ * header, so it misses the last page of some sizes.
+ */
+function suitsPrefetch({ bytes }: Extent): boolean {
+  const touches = Math.ceil((bytes - PAGE_HEADER_BYTES) / TOUCHED_BYTES);
+  return touches <= TOUCHES_MAX && bytes <= touches * TOUCHED_BYTES;
+}
+
+const TOUCHED_BYTES = 4096;
+const TOUCHES_MAX = 8;
 
 function doNothing(): void {}
 

@@ -19,7 +19,11 @@ export function pageCacheOf(files: StateFiles, logger: Logger): PageCache {
   // A quarter of Node's pool is left to flush the log and commit checkpoints. Neither may queue behind cold reads.
   const threadsOf = (share: number): number => Math.max(1, Math.min(THREADS_MAX, Math.floor(poolSize * share)));
   let lastRead: Promise<void> = Promise.resolve();
+  const countError = (): void => void files.coldReads.errors++;
   return {
+    get errors() {
+      return files.coldReads.errors;
+    },
     faults() {
       const { majorPageFault, fsRead } = process.resourceUsage();
       return majorPageFault + fsRead;
@@ -28,11 +32,14 @@ export function pageCacheOf(files: StateFiles, logger: Logger): PageCache {
     threads: threadsOf(1 / 2),
     readAhead(range) {
       // If the page is damaged rather than reused, the scan itself reports that.
-      lastRead = lastRead.then(() => readAhead(files.path, range, threadsOf(1 / 4))).catch(() => {});
+      lastRead = lastRead.then(() => readAhead(files.path, range, threadsOf(1 / 4))).catch(countError);
       return lastRead;
     },
     warm: (isStopped = () => false) =>
-      warm(files.path, isStopped).catch((err: unknown) => logger.warn({ err }, 'the state file cannot be read')),
+      warm(files.path, isStopped).catch((err: unknown) => {
+        countError();
+        logger.warn({ err }, 'the state file cannot be read');
+      }),
   };
 }
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { FatalError, messageOf } from '../../contracts/errors.ts';
 import type { StateCopy } from '../devices.ts';
 import { syncFolder } from '../disk.ts';
-import { LmdbStateTable, STATE_FILE } from './lmdb-state-table.ts';
+import { type ColdReads, LmdbStateTable, STATE_FILE } from './lmdb-state-table.ts';
 
 const COPY_FILE = 'compacting.mdb';
 /** Freeing many gigabytes in one call would hold up the file system's journal, and with it the flushes of the log. */
@@ -25,6 +25,10 @@ export class StateFiles {
   ) {
     this.path = join(folder, STATE_FILE);
     this.copyPath = join(folder, COPY_FILE);
+  }
+
+  get coldReads(): ColdReads {
+    return this.table.coldReads;
   }
 
   prefetch(keys: readonly Uint8Array[]): Promise<void> {
@@ -50,6 +54,7 @@ export class StateFiles {
       replaceOriginal: async () => {
         await this.rename(originalFile);
         copy.path = this.path;
+        copy.coldReads = original.coldReads;
         this.table = copy;
       },
       freeReplaced: () => this.free(original, originalFile),
