@@ -264,7 +264,7 @@ function recoveryMetrics({ gauge, total }: Metrics, { replicas, recovery }: Node
   );
 }
 
-function storageMetrics({ gauge, flag, total }: Metrics, { replicas }: Node, store: Store): void {
+function storageMetrics({ registry, gauge, flag, total }: Metrics, { replicas }: Node, store: Store): void {
   const stat = (figure: keyof ReturnType<Store['stats']>) => () => store.stats()[figure] ?? Number.NaN;
   flag('disk_stalled', '1 while one write or flush of the log has taken over a second.', () => store.stalled);
   gauge('disk_free_bytes', 'Free bytes on the disk of the data folder.', stat('diskFreeBytes'));
@@ -299,10 +299,12 @@ function storageMetrics({ gauge, flag, total }: Metrics, { replicas }: Node, sto
   );
   gauge('store_state_bytes', 'Size of the state file.', stat('stateBytes'));
   gauge('store_state_free_bytes', 'Free space within the state file, which writes reuse.', stat('stateFreeBytes'));
-  total(
-    'store_read_ahead_errors',
-    'Failed attempts to read pages of the state file before they are needed',
-    stat('readAheadErrors'),
+  liveCounter(
+    registry,
+    'quorate_store_read_ahead_errors_total',
+    'Failed attempts to read pages of the state file before they are needed.',
+    [],
+    () => [[{}, store.stats().readAheadErrors]],
   );
   flag('store_compacting', '1 while the state file is being compacted.', () => store.compaction?.isRunning);
   total('store_compactions', 'Compactions of the state file', () => store.compaction?.completed ?? 0);
