@@ -179,7 +179,8 @@ export class LmdbStateTable implements CountedTable {
         for (const { key, value, isLast, onMissing } of batch) {
           if (onMissing !== undefined) checks.push(this.database.ifNoExists(key, doNothing));
           if (value === undefined) this.database.remove(key);
-          else if (isLast) this.database.put(key, value, APPEND);
+          // An append has a promise of its own, which rejects with the batch.
+          else if (isLast) this.database.put(key, value, APPEND).catch(doNothing);
           else this.database.put(key, value);
         }
       });
