@@ -27,11 +27,25 @@ async function* prepended(first: Buffer, rest: AsyncGenerator<Buffer, void>): As
 }
 
 async function* gunzipped(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void> {
+  const gunzip = createGunzip({ chunkSize: CHUNK_BYTES });
+  let readBytes = 0;
+  async function* counted(): AsyncGenerator<Buffer, void> {
+    for await (const chunk of chunks) {
+      readBytes += chunk.length;
+      yield chunk;
+    }
+  }
   try {
     // The callback has nothing to do, because errors also end the iteration.
-    yield* pipeline(chunks, createGunzip({ chunkSize: CHUNK_BYTES }), () => undefined);
-  } catch (cause) {
-    if (!(cause instanceof Error && 'code' in cause && String(cause.code).startsWith('Z_'))) throw cause;
-    throw new Error(`its gzip data is damaged or incomplete (${cause.message}): load an intact copy`, { cause });
+    yield* pipeline(counted, gunzip, () => undefined);
+  } catch (error) {
+    throw error instanceof Error && 'code' in error && String(error.code).startsWith('Z_')
+      ? damaged(error.message)
+      : error;
   }
+  // Node.js silently ignores all that follows a zero byte between two parts.
+  if (gunzip.bytesWritten < readBytes) throw damaged(`other data follows byte ${gunzip.bytesWritten}`);
 }
+
+const damaged = (reason: string): Error =>
+  new Error(`its gzip data is damaged or incomplete (${reason}): load an intact copy`);

@@ -32,6 +32,11 @@ describe('gzip', () => {
     expect(await load(file, 'id')).toEqual({ code: 0, stderr: '', stored: { a: '{"id":"a"}' } });
   });
 
+  it('with zeros between two parts is not taken for its first part', async () => {
+    const file = Buffer.concat([gzipSync('{"id":1}\n'), Buffer.alloc(512), gzipSync('{"id":2}\n')]);
+    expect(await load(file, 'id')).toMatchObject({ code: 1, stderr: expect.stringContaining('gzip data is damaged') });
+  });
+
   it('that is cut off stores no part of a row', async () => {
     const file = gzipSync('id,amount\na,1000000\n', { level: 0 }).subarray(0, -12);
     const stderr = expect.stringContaining('its gzip data is damaged or incomplete');
