@@ -40,7 +40,7 @@ export const SUITES: readonly Suite[] = [
     tier: 'ci',
     isSerial: true,
     paths: [
-      ...inFolder('cluster/http', 'bad-requests.', 'closing.', 'openapi.', 'secrecy.'),
+      ...inFolder('cluster/http', 'bad-requests.', 'closing.', 'exact-numbers.', 'openapi.', 'secrecy.'),
       ...inFolder('cluster/redis', 'redis-comparison.', 'redis-pubsub-comparison.'),
       ...inFolder('cluster/membership', 'joining.', 'life.'),
       ...inFolder('cluster/upgrades', 'released-data.', 'rolling-upgrade.'),

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { add, assign, increment, remove } from '../../../test/support/crdts.ts';
+import { parseExact } from '../text/exact-json.ts';
 import type { CrdtType } from '../versions/version.ts';
 import { CRDT_RULES } from './crdt-rules.ts';
 import { decodeOperation, encodeOperation } from './operation.ts';
@@ -53,4 +54,11 @@ describe('an operation', () => {
   ] as const)('names what is wrong with %s %j', (type, body, reason) => {
     expect(() => read(type, body)).toThrow(reason);
   });
+});
+
+it('refuses an increment that only rounding would make whole', () => {
+  const read = (by: string) =>
+    CRDT_RULES.counter.read(parseExact(`{"increment":${by}}`), (_, reason) => new Error(reason));
+  expect(read('5.0')).toMatchObject([{ by: 5 }]);
+  expect(() => read('4503599627370497.5')).toThrow('expected a whole number');
 });

@@ -2,7 +2,7 @@
 
 import { isWellFormed } from '../bytes.ts';
 import { KEY_BYTES_MAX } from '../ids.ts';
-import { isJsonObject, rounded, stringifyExact } from '../text/exact-json.ts';
+import { ExactNumber, isJsonObject, rounded, stringifyExact } from '../text/exact-json.ts';
 import type { CounterBounds, Step } from './operation.ts';
 
 export type Fields = Readonly<Record<string, unknown>>;
@@ -35,7 +35,8 @@ export function boundsIn(input: unknown, fail: Fail): CounterBounds | undefined 
 
 function integerIn(input: unknown, name: string, fail: Fail): number {
   const number = rounded(input);
-  if (typeof number === 'number' && Number.isSafeInteger(number)) return number;
+  const losesDigits = input instanceof ExactNumber && input.isTooLong;
+  if (typeof number === 'number' && Number.isSafeInteger(number) && !losesDigits) return number;
   throw fail(name, 'expected a whole number, at most 2^53-1 either way');
 }
 

@@ -9,22 +9,25 @@
 /** Counts the calls of `toJSON`, by which {@link trackRounding} notices exact numbers without a search. */
 let conversions = 0;
 
-/** A number that JavaScript would write differently. */
-export class ExactNumber {
+/** JSON that {@link stringifyExact} writes as it is. */
+class JsonText {
   constructor(readonly text: string) {}
 
+  /** With the nearest doubles, for JSON.stringify and MessagePack. */
+  toJSON(): unknown {
+    conversions++;
+    return JSON.parse(this.text);
+  }
+}
+
+/** A number that JavaScript would write differently. */
+export class ExactNumber extends JsonText {
   /** Whether the nearest double is another number, and not just another notation such as `19.9` for `19.90`. */
   get isTooLong(): boolean {
     return significantDigits(this.text) !== significantDigits(String(Number(this.text)));
   }
 
-  /** The nearest double, for JSON.stringify and MessagePack. */
-  toJSON(): number {
-    conversions++;
-    return Number(this.text);
-  }
-
-  toString(): string {
+  override toString(): string {
     return this.text;
   }
 }
@@ -62,20 +65,28 @@ export function withExactNumbers(parsed: unknown, json: string): unknown {
   return result.document;
 }
 
-/** `json` must be valid. */
+/** Like {@link parseExact}, for valid JSON that is only written again. Much cheaper if it has many numbers. */
+export const verbatim = (json: string): unknown =>
+  changingNumbers(json).next().done ? JSON.parse(json) : new JsonText(json);
+
 function quoteChangingNumbers(json: string): string {
-  const quoteOrNumber = /"|[-\d][-+.\deE]*/g;
   let quoted = '';
   let copied = 0;
+  for (const { 0: number, index } of changingNumbers(json)) {
+    quoted += `${json.slice(copied, index)}"${number}"`;
+    copied = index + number.length;
+  }
+  return quoted + json.slice(copied);
+}
+
+/** `json` must be valid. */
+function* changingNumbers(json: string): Generator<RegExpExecArray, void> {
+  const quoteOrNumber = /"|[-\d][-+.\deE]*/g;
   for (let found = quoteOrNumber.exec(json); found !== null; found = quoteOrNumber.exec(json)) {
     const [token] = found;
     if (token === '"') quoteOrNumber.lastIndex = endOfString(json, found.index);
-    else if (String(Number(token)) !== token) {
-      quoted += `${json.slice(copied, found.index)}"${token}"`;
-      copied = quoteOrNumber.lastIndex;
-    }
+    else if (String(Number(token)) !== token) yield found;
   }
-  return quoted + json.slice(copied);
 }
 
 /** The position after the closing quote. A regular expression would overflow its stack on a long string. */
@@ -106,7 +117,7 @@ export function trackRounding<Result>(encode: () => Result): { readonly result: 
 
 /** Undefined for values that JSON.stringify omits. */
 function write(value: unknown): string | undefined {
-  if (value instanceof ExactNumber) return value.text;
+  if (value instanceof JsonText) return value.text;
   const parts: string[] = [];
   if (Array.isArray(value)) {
     for (const item of value) parts.push(write(item) ?? 'null');

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { SiblingView } from '../../coordinator/api.ts';
 import { bufferOf } from '../../core/bytes.ts';
 import { formatDot } from '../../core/causality/dot.ts';
-import { parseExact, stringifyExact } from '../../core/text/exact-json.ts';
+import { stringifyExact, verbatim } from '../../core/text/exact-json.ts';
 import { headerText } from '../../encoding/header-text.ts';
 import { jsonValue } from '../../encoding/json-value.ts';
 
@@ -36,7 +36,7 @@ export function versionFields(
     lastModified: isoDate(timestampMs),
     ...(expiresMs === undefined ? {} : { expires: isoDate(expiresMs) }),
     meta: Object.fromEntries(meta.map(([name, text]) => [name, headerText(text)])),
-    ...(merged === undefined ? {} : { type: merged.type, operation: parseExact(merged.operation) }),
+    ...(merged === undefined ? {} : { type: merged.type, operation: verbatim(merged.operation) }),
   };
 }
 

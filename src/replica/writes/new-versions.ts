@@ -152,7 +152,10 @@ export class NewVersions {
       : [EncodedReceipt.of({ idempotencyKey, tag: this.digest(write), dot, timestamp }), ...earlier];
   }
 
-  /** The hash for receipts, which must stay stable. It omits the TTL: a bucket's may change before a retry. */
+  /**
+   * The hash for receipts, which must stay stable: so it rounds the numbers of a map, as earlier releases did. It omits
+   * the TTL: a bucket's may change before a retry.
+   */
   digest({ change, idempotencyKey = '' }: Pick<ClientWrite, 'change' | 'idempotencyKey'>): number {
     // The digest detects a client that reuses a name. A generated name is never reused, so it needs none.
     if (isForwardedName(idempotencyKey)) return 0;
