@@ -30,9 +30,11 @@ export function withChains(plan: Plan): Plan {
   ].map((operation, i) => ({ ...operation, id: FIRST_ID + i }));
   const cutMs = dice.whole(300, 1000);
   const links = others.flatMap((other) => [[node, other] as const, [other, node] as const]);
+  // Without flushes, a power cut may lose acknowledged writes.
+  const power = shape.durability === 'flush';
   const faults: Fault[] = [
     { kind: 'cut', atMs: cutMs, forMs: healMs - cutMs, links, flapMs: 0 },
-    { kind: 'crash', atMs: LOST_MS, forMs: healMs - LOST_MS, node, moment: 'now', power: true, silent: true },
+    { kind: 'crash', atMs: LOST_MS, forMs: healMs - LOST_MS, node, moment: 'now', power, silent: true },
   ];
   return {
     ...plan,
