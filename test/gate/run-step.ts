@@ -11,6 +11,8 @@ import { REPORT, SEED, type Step } from './stages.ts';
 
 /** A step that hangs is killed, and counts as failed. */
 const STEP_MS_MAX = 3_600_000;
+/** After an interruption, the simulator would go on to shrink a seed that has failed. */
+const STOP_MS_MAX = 5000;
 const VECTORS = '../shared/vectors';
 
 /** Runs a step, with its output on this process's. Rejects if `signal` aborts it. */
@@ -68,7 +70,10 @@ async function succeeds(args: string[], cwd: string, env: NodeJS.ProcessEnv, sig
       // No process of the group is left.
     }
   };
-  const interrupt = () => signalGroup('SIGTERM');
+  const interrupt = (): void => {
+    signalGroup('SIGTERM');
+    setTimeout(() => child.kill('SIGKILL'), STOP_MS_MAX).unref();
+  };
   signal.addEventListener('abort', interrupt);
   const [code] = await once(child, 'exit');
   signal.removeEventListener('abort', interrupt);
