@@ -127,9 +127,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
     file: 'repair/anti-entropy/partition-pull.js',
     find: 'comparison.lastKey = bound;',
     replace: '{ comparison.lastKey = bound; this.replica.sync.mergeClock(comparison.startClock); }',
-    checkers: ['contents', 'clocks', 'acknowledgements', 'convergence', 'acknowledged writes', 'strict quorum'],
-    seedsMax: 1,
-    scenario: PASSED,
+    test: 'src/repair/anti-entropy/partition-pull.slow.test.ts',
   },
   {
     name: 'a full comparison takes in the clock of its last piece',
