@@ -31,7 +31,7 @@ export class TickBudget {
   private isScheduled = false;
   private endMs = Number.NEGATIVE_INFINITY;
   private lastBeginMs = Number.NEGATIVE_INFINITY;
-  private wasLastStepFirst = false;
+  private lastStepBeganJob = false;
 
   /** `nextTick` is `setImmediate` on a real event loop, where a timer would leave the node idle for a millisecond. */
   constructor(
@@ -90,8 +90,8 @@ export class TickBudget {
     let [begunLeft, unbegunLeft] = [begun.size, unbegun.size];
     do {
       const isOverdue = nowMs - Math.max(this.lastBeginMs, unbegun.first?.sinceMs ?? nowMs) >= BEGIN_INTERVAL_MS;
-      this.wasLastStepFirst = begunLeft === 0 || (isOverdue && !this.wasLastStepFirst);
-      if (this.wasLastStepFirst) {
+      this.lastStepBeganJob = begunLeft === 0 || (isOverdue && !this.lastStepBeganJob);
+      if (this.lastStepBeganJob) {
         unbegunLeft--;
         this.lastBeginMs = nowMs;
         unbegun.shift()?.run();

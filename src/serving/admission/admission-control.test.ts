@@ -9,7 +9,7 @@ import { POLL_MS } from './loop-monitor.ts';
 import { LEASE_MS } from './seats.ts';
 import type { Grant, NewRequest } from './work.ts';
 
-/** A node on virtual time, one in `lateEvery` of whose polls is `lateMs` late. By default that leaves it the fewest seats. */
+/** A node on virtual time. One in `lateEvery` polls is `lateMs` late, which by default leaves it the fewest seats. */
 function startNode({ lateMs = 30, idleShare = 0, peerMs = 0, requestsMax = 4096, lateEvery = 1 } = {}) {
   let polls = 0;
   const time = new ManualClock();

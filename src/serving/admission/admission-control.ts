@@ -117,8 +117,8 @@ export class AdmissionControl {
   }
 
   /**
-   * Rejects a request in advance if those that wait in its flow cost too much. `costMax.shared` applies while other flows
-   * are active. Errors: `overloaded`.
+   * Rejects a request in advance if those that wait in its flow cost too much. `costMax.shared` applies while other
+   * flows are active. Errors: `overloaded`.
    */
   checkBacklog(demand: Demand, costMax: Readonly<Record<'alone' | 'shared', number>>): void {
     if ((this.knownFlow(demand)?.requestsCost ?? 0) <= costMax[this.loop.isShared ? 'shared' : 'alone']) return;

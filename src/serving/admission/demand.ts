@@ -39,7 +39,7 @@ export function itemsDemand(bucket: string, count: number, sentBytes = 0): Deman
 }
 
 /** One command that reads or writes `count` keys. */
-export function keysDemand(bucket: string, count: number): Demand {
+export function multiKeyDemand(bucket: string, count: number): Demand {
   return count > SMALL_COST_MAX ? itemsDemand(bucket, count) : { bucket, kind: 'keys', cost: count };
 }
 

@@ -37,7 +37,7 @@ export interface NodeWaits {
 /** Whether the node has more work of each level than it should. */
 export type Lateness = Readonly<Record<'small' | 'bulk', boolean>>;
 
-/** Measures how late a timer fires. It polls only while it is kept awake, or an idle node would wake up mostly for it. */
+/** Measures how late a timer fires. It polls only while it is kept awake, so that an idle node can sleep. */
 export class LoopMonitor {
   /** The working time so far: that of polling, without pauses of the process. */
   workedMs = 0;
