@@ -4,6 +4,7 @@
  */
 import { CommanderError } from 'commander';
 import { setSignalDefaults } from '../src/cli/process-signals.ts';
+import { isClosedPipe } from '../src/cli/terminal.ts';
 import { addBadNode } from './bad-node/command.ts';
 import { addChurn } from './churn/command.ts';
 import { benchCommand } from './command/options.ts';
@@ -27,6 +28,9 @@ import { addRedis } from './scenarios/redis.ts';
 import { addTwins } from './scenarios/twins.ts';
 
 setSignalDefaults();
+process.stdout.on('error', (error) => {
+  if (!isClosedPipe(error)) throw error;
+});
 
 const say = (text: string): void => void process.stdout.write(text);
 

@@ -109,6 +109,6 @@ export function tolerateOutputErrors(): void {
 }
 
 /** A reader that closes early (`| head`) is not an error, and neither is a closed terminal. */
-function isClosedPipe(error: Error): boolean {
+export function isClosedPipe(error: Error): boolean {
   return 'code' in error && (error.code === 'EPIPE' || (error.code === 'EIO' && process.stdout.isTTY));
 }
