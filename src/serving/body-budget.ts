@@ -18,6 +18,8 @@ export class BodyBudget {
   /** Aborts the response that has been stalled for longest. False if all clients are reading. */
   evictSlowest: () => boolean = () => false;
   private bodyBytes = 0;
+  /** The part of `bodyBytes` that belongs to requests which wait for their turn. */
+  private queuedBytes = 0;
 
   constructor(private readonly bytesMax: number) {}
 
@@ -37,8 +39,18 @@ export class BodyBudget {
 
   /** Whether the bytes fit into this share of the budget, once stalled clients are evicted. */
   makeRoom(bytes: number, share: number): boolean {
-    while (this.bodyBytes > 0 && this.bodyBytes + bytes > share * this.bytesMax) if (!this.evictSlowest()) return false;
+    while (this.bodyBytes > 0 && this.bodyBytes + bytes > this.limitOf(share)) if (!this.evictSlowest()) return false;
     return true;
+  }
+
+  /** Counts the holder's body as queued until its turn comes. */
+  async whileQueued<T>({ heldBytes }: Holder, turn: Promise<T>): Promise<T> {
+    this.queuedBytes += heldBytes;
+    try {
+      return await turn;
+    } finally {
+      this.queuedBytes -= heldBytes;
+    }
   }
 
   /** Sets the bytes held for the request whatever the budget is, because its response has already been started. */
@@ -54,5 +66,11 @@ export class BodyBudget {
   /** Evicts clients until the bytes that could not be rejected fit into the budget. */
   enforceLimit(): void {
     while (this.bodyBytes > this.bytesMax && this.evictSlowest());
+  }
+
+  /** Queued bodies do not use up the smaller shares. Otherwise one bulk load would end other clients' streams. */
+  private limitOf(share: number): number {
+    const shareBytes = share * this.bytesMax;
+    return Math.max(shareBytes, Math.min(shareBytes + this.queuedBytes, LARGE_SHARE * this.bytesMax));
   }
 }

@@ -1,5 +1,12 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { connectTo, readResponses, readUntil, requestBytes, startHttp } from '../../../test/support/http-server.ts';
+import {
+  connectTo,
+  readResponses,
+  readUntil,
+  requestBytes,
+  startHttp,
+  type TestServer,
+} from '../../../test/support/http-server.ts';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { BUSY_LEASE_MS } from '../../serving/admission/seats.ts';
 import { MemoryStore } from '../../testing/memory-store.ts';
@@ -21,6 +28,21 @@ async function startBusy(limits: Partial<HttpLimits> = {}) {
   return { http, clock, list, untilInFlight };
 }
 
+/** A busy server whose queue of large values takes four fifths of the memory for bodies. */
+async function startWithBacklog() {
+  const { http, untilInFlight } = await startBusy({ bodyBytes: 2_000_000 });
+  for (let i = 0; i < 4; i++) void http.request('PUT', '/v1/kv/greedy/k', [], LARGE).catch(() => {});
+  await untilInFlight(5);
+  return http;
+}
+
+/** Sends only the head of a request, and resolves with the first line of the response. */
+function offer(http: TestServer, method: string, target: string, size: string): Promise<string> {
+  const socket = connectTo(http.port);
+  socket.write(requestBytes(method, target, [size, 'Content-Type: application/json', 'Expect: 100-continue']));
+  return readUntil(socket, (text) => text.includes('\r\n')).finally(() => socket.destroy());
+}
+
 test('at limits.requests, a waiting request of the greedy flow gets the 429, and a newcomer is served', async () => {
   const { http, list, untilInFlight } = await startBusy({ requests: 4 });
   const waiting = [list(), list(), list()];
@@ -36,24 +58,19 @@ test.each([
 ])(
   'a flow whose waiting bodies take much memory is refused the next in advance: %s %s, %s',
   async (method, area, size) => {
-    const { http, untilInFlight } = await startBusy({ bodyBytes: 2_000_000 });
-    for (let i = 0; i < 4; i++) void http.request('PUT', '/v1/kv/greedy/k', [], LARGE).catch(() => {});
-    await untilInFlight(5);
-    const offer = async (bucket: string): Promise<string> => {
-      const socket = connectTo(http.port);
-      socket.write(
-        requestBytes(method, `/v1/${area}/${bucket}/k`, [
-          size,
-          'Content-Type: application/json',
-          'Expect: 100-continue',
-        ]),
-      );
-      return readUntil(socket, (text) => text.includes('\r\n')).finally(() => socket.destroy());
-    };
-    await expect.poll(() => offer('greedy')).toContain('HTTP/1.1 429');
-    expect(await offer('modest')).toContain('HTTP/1.1 100');
+    const http = await startWithBacklog();
+    await expect.poll(() => offer(http, method, `/v1/${area}/greedy/k`, size)).toContain('HTTP/1.1 429');
+    expect(await offer(http, method, `/v1/${area}/modest/k`, size)).toContain('HTTP/1.1 100');
   },
 );
+
+test('bodies that wait in a queue leave other clients the memory for pipelined requests', async () => {
+  const http = await startWithBacklog();
+  await expect.poll(() => offer(http, 'PUT', '/v1/kv/greedy/k', 'Content-Length: 200000')).toContain('HTTP/1.1 429');
+  const pipeline = [['Connection: keep-alive'], []].map((headers) => requestBytes('GET', '/v1/kv/modest/k', headers));
+  const responses = await readResponses(connectTo(http.port), pipeline.join(''));
+  expect(responses.map(({ status }) => status)).toEqual([404, 404]);
+});
 
 test('slow uploads hold no seats', async () => {
   const { http, untilInFlight } = await startBusy();

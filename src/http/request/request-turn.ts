@@ -25,9 +25,10 @@ export function takeTurn(
 async function waitForTurn(http: HttpContext, ctx: RequestContext, demand: Demand, waitMsMax: number): Promise<void> {
   const unseenMs = http.waitedMs(ctx);
   const isClientClosed = (): boolean => !ctx.socket.readable;
-  ctx.grant = await new Promise<Grant>((start, reject) =>
+  const turn = new Promise<Grant>((start, reject) =>
     http.admission.queueRequest(demand, { start, reject, waitMsMax, unseenMs, isClientClosed }),
   );
+  ctx.grant = await http.budget.whileQueued(ctx, turn);
   if (ctx.socket.destroyed) throw new ClientGone();
   http.recheckPermission(ctx);
 }
