@@ -33,14 +33,14 @@ export function needsRead({ change, context, idempotencyKey }: WriteToStore, isL
 }
 
 /**
- * Whether the write may be the retry of an operation on a set or map. Applied again, it would restore what was removed
- * since, or an earlier expiry, so it reads for its receipt. Duplicate increments of a counter are subtracted instead.
+ * Whether the write may be the retry of an operation on a CRDT. Applied again, it would restore what was removed since,
+ * or an earlier expiry, so it reads for its receipt. That includes increments: the amount of a duplicate is subtracted,
+ * but a removed counter would return as 0.
  */
 export function mayRestore({ write, isFirstAttempt }: Pick<WriteTask, 'write' | 'isFirstAttempt'>): boolean {
   const { change, idempotencyKey, ttlMs } = write;
   if (change.kind !== 'operate' || idempotencyKey === undefined || isFirstAttempt) return false;
-  if (onlyRemoves(change.operation)) return ttlMs !== undefined;
-  return change.operation.steps.some(({ kind }) => kind !== 'increment');
+  return !onlyRemoves(change.operation) || ttlMs !== undefined;
 }
 
 /**

@@ -100,6 +100,32 @@ describe('an owner that may be behind (current-key-first)', () => {
     expect(await read()).toEqual([]);
   });
 
+  it.each([
+    ['counter', increment(5)],
+    ['map', increment(5, 'visits')],
+  ] as const)('does not restore a deleted %s with the retry of an increment that it has missed', async (type, step) => {
+    const { cluster, stale, other, write, read, withholdWrites } = await startCluster(3);
+    withholdWrites();
+    const once = operation(type, step, { idempotencyKey: 'once' });
+    await write(other, once);
+    await write(other, remove('k'));
+    await write(stale, once);
+    cluster.loses = () => false;
+    expect(await read()).toEqual([]);
+  });
+
+  it('does not set the expiry again with the retry of an increment that it has missed', async () => {
+    const { cluster, stale, other, write, read, withholdWrites } = await startCluster(3);
+    withholdWrites();
+    const once = operation('counter', increment(5), { idempotencyKey: 'once', ttlMs: 2000 });
+    await write(other, once);
+    await write(other, operation('counter', increment(1)));
+    await write(stale, once);
+    cluster.loses = () => false;
+    await cluster.pass(3000);
+    expect(await read()).toEqual(['6']);
+  });
+
   it('does not set the expiry again with the retry of a removal that it has missed', async () => {
     const started = await startCluster(3);
     const { cluster, stale, other, write, read } = started;
@@ -143,16 +169,21 @@ describe('an owner that may be behind (current-key-first)', () => {
 });
 
 describe('an increment', () => {
-  async function requestsOfIncrement({ cluster, stale, write }: Started): Promise<readonly unknown[]> {
+  async function requestsOfIncrement({ cluster, stale, write }: Started, more: Partial<WriteRequest> = {}) {
     const methods: unknown[] = [];
     cluster.loses = (from, _, message) => {
       const method = requestMethod(message);
       if (from === stale && method !== undefined && !REPAIRS.includes(method)) methods.push(method);
       return false;
     };
-    await write(stale, operation('counter', increment(1)));
+    await write(stale, operation('counter', increment(1), more));
     return methods;
   }
+
+  it('with an Idempotency-Key takes one round trip if it is marked as the first attempt', async () => {
+    const methods = await requestsOfIncrement(await startCluster(3), { idempotencyKey: 'once', ageMs: 0 });
+    expect(methods).toEqual([METHOD.replicate, METHOD.replicate]);
+  });
 
   it('takes one round trip in a healthy cluster, also after an outage', async () => {
     const started = await startCluster(3);
