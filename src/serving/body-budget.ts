@@ -68,7 +68,7 @@ export class BodyBudget {
     while (this.bodyBytes > this.bytesMax && this.evictSlowest());
   }
 
-  /** Queued bodies do not use up the smaller shares. Otherwise one bulk load would end other clients' streams. */
+  /** Smaller shares grow by the queued bodies, up to {@link LARGE_SHARE}, or a bulk load would end others' streams. */
   private limitOf(share: number): number {
     const shareBytes = share * this.bytesMax;
     return Math.max(shareBytes, Math.min(shareBytes + this.queuedBytes, LARGE_SHARE * this.bytesMax));

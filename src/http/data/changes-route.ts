@@ -19,14 +19,14 @@ import { decodeBucket, FEED_PREFIX } from '../request/request-target.ts';
 import { rejectConditionalRead, rejectConditionalWrite } from '../request/write-condition.ts';
 import { EVENTS_TYPE, feedType, LINES_TYPE, listedEtag, siblingJson } from '../response/representations.ts';
 import { errorEvent, problemText, sendEmpty, sendHead } from '../response/response.ts';
-import { ResponseChunk, type ResponseStream, sendStream } from '../response/response-stream.ts';
+import { CHUNKS_SHARE, ResponseChunk, type ResponseStream, sendStream } from '../response/response-stream.ts';
 
 const FEEDS_MAX = 1000;
 /** The cursor of 65,536 partitions takes at most 4 MiB. */
 const CURSOR_BYTES_MAX = 8 * 1024 * 1024;
 export const CURSOR_BODY = z.strictObject({ since: z.string() });
-/** Snapshots wait while more of the memory for bodies is used, or the chunks of many slow readers would be rejected. */
-const SNAPSHOTS_SHARE = 3 / 8;
+/** Snapshots wait until this much of the memory for bodies is free for chunks, or their chunks would be rejected. */
+const SNAPSHOT_ROOM_SHARE = 1 / 8;
 const RETRY_MS = 500;
 /** Heartbeat interval. A client considers a node dead that is silent for much longer. */
 const HEARTBEAT_MS = 5000;
@@ -159,8 +159,9 @@ class Feed implements ResponseStream {
 
   private async stepInTurn(): Promise<FeedStep> {
     const { admission, budget, options } = this.http;
+    const roomBytes = SNAPSHOT_ROOM_SHARE * options.limits.bodyBytes;
     const read = async () =>
-      this.isDisconnected || !budget.makeRoom(0, SNAPSHOTS_SHARE) ? undefined : this.readStep();
+      this.isDisconnected || !budget.makeRoom(roomBytes, CHUNKS_SHARE) ? undefined : this.readStep();
     for (;;) {
       const step = await admission.run(snapshotDemand(this.request.bucket), read);
       if (step !== undefined || this.isDisconnected) return step ?? this.position;

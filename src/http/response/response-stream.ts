@@ -12,7 +12,7 @@ const STALLED_MS = 60_000;
 /** The size of one write to Node. The rest waits here, once for all readers, and can be withheld. */
 const SLICE_BYTES = SMALL_BYTES;
 /** The fraction of the memory for bodies that chunks may take, so that slow readers leave some for other requests. */
-const CHUNKS_SHARE = 0.5;
+export const CHUNKS_SHARE = 0.5;
 
 /** A chunk of a streamed response. Responses may share one: it counts once, for the first that still sends it. */
 export class ResponseChunk {
