@@ -124,6 +124,8 @@ export function withSummary(
     const inherited = latestReceipts([write.receipts ?? NO_FACTS.receipts, receipts]);
     return withFields(write, { receipts: inherited, timestamp: isLww ? timestamp : write.timestamp });
   }
+  // It has read only for its receipt. With that read's context, an increment's response might not cover its own sum.
+  if (write.change.kind === 'operate' && !needsRead(write, isLww)) return withFields(write, { timestamp });
   const isRanked = write.change.kind === 'put' && !isLww;
   // It may be a retry whose receipt the read has missed, so it must neither replace nor outrank any value.
   if (isRanked && majorityZone === undefined && write.idempotencyKey !== undefined && !isAheadOfRetries(task, summary))

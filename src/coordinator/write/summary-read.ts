@@ -174,7 +174,7 @@ export class SummaryRead {
 
   /**
    * A client with `w=1` or `r=1` has chosen latency, so its write waits for a majority only for one hedge delay. A
-   * possible retry waits longer, because it could undo later writes.
+   * possible retry that replaces values waits longer, because it could undo later writes.
    */
   private get isMajorityOptional(): boolean {
     return requiredBy(this.quorum) === 1 && !mayBeRetry(this.task.write, this.task.isLww);

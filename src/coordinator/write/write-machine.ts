@@ -293,7 +293,8 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
 
   /**
    * Whether several coordinators may get the write. Of CRDT operations, that holds only for keyed ones that count or
-   * remove: a late copy of another one would restore an element or a field that was removed in between.
+   * remove: a late copy of another one would restore an element or a field that was removed in between. That of
+   * an increment does not count, although it can restore a removed counter as 0.
    */
   private get isRepeatable(): boolean {
     const { change, idempotencyKey } = this.write;

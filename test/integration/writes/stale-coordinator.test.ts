@@ -185,6 +185,15 @@ describe('an increment', () => {
     expect(methods).toEqual([METHOD.replicate, METHOD.replicate]);
   });
 
+  it('that reads for its receipt returns a context that covers it, even if another one follows that read', async () => {
+    const { cluster, stale, write, read } = await startCluster(3);
+    const { keys } = cluster.node(stale).api;
+    const keyed = keys.write(operation('counter', increment(5), { idempotencyKey: 'once' }));
+    const [{ context }] = await cluster.settle(Promise.all([keyed, keys.write(operation('counter', increment(1)))]));
+    await write(stale, remove('k', { context }));
+    expect(await read()).toEqual([]);
+  });
+
   it('takes one round trip in a healthy cluster, also after an outage', async () => {
     const started = await startCluster(3);
     const { cluster, third } = started;
