@@ -432,4 +432,8 @@ export const FALSE_ALARMS: readonly NamedRun[] = [
     name: 'A simulated read went on for 20 s after its slow disk had healed.',
     file: '899449597.json.gz',
   },
+  {
+    name: 'The simulator started an upgraded node on a foreign folder with the previous release, which nobody talks to.',
+    file: '89977704.json.gz',
+  },
 ];

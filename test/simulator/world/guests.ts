@@ -148,6 +148,8 @@ export class Guests {
     const machine = new Machine({
       ...like.options,
       index: GUEST_INDEX + like.index,
+      // It runs the node's present release. An upgraded cluster would reject an earlier one before it sees the folder.
+      startsAsPrevious: like.options.startsAsPrevious === true && like.lifeNumber === 1,
       config: host === undefined ? elsewhere(config, like.id) : config,
       observer: { ...like.options.observer, died: (_, error) => this.ended(error) },
     });
