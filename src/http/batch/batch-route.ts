@@ -6,7 +6,7 @@ import { batchDemand } from '../../serving/admission/demand.ts';
 import { defaultTimeoutMs } from '../data/kv-routes.ts';
 import { type Environment, nodeHandler } from '../environment.ts';
 import type { HttpContext } from '../http-context.ts';
-import { BATCH_ITEMS_MAX, batchBytesMax, batchValuesMax } from '../http-limits.ts';
+import { BATCH_ITEMS_MAX, BULK_WAIT_MS_MAX, batchBytesMax, batchValuesMax } from '../http-limits.ts';
 import { allow } from '../middleware/allow.ts';
 import { readMessagePack } from '../request/message-pack.ts';
 import { batchParameters } from '../request/query-parameters.ts';
@@ -30,7 +30,6 @@ import {
   withoutValues,
 } from './batch-runner.ts';
 import { streamLines } from './batch-stream.ts';
-import { WAIT_MS_MAX } from './write-throttle.ts';
 
 /** Encoding the response to more items is long work. */
 const SMALL_BATCH_ITEMS = 128;
@@ -106,7 +105,7 @@ async function serveBatch(runner: BatchRunner, format: Format): Promise<void> {
   const arrivedMs = clock.monotonicMs();
   runner.placeMs = arrivedMs;
   // Half of the timeout is left for the items.
-  const waitMsMax = parameters.timeoutMs === undefined ? WAIT_MS_MAX : parameters.timeoutMs / 2;
+  const waitMsMax = parameters.timeoutMs === undefined ? BULK_WAIT_MS_MAX : parameters.timeoutMs / 2;
   await takeTurn(http, ctx, batchDemand(bucket, body.length), waitMsMax);
   const items = await readItems(http, bucket, format.read(body, batchValuesMax(limits)));
   if (items.some(({ change }) => change !== undefined))

@@ -1,9 +1,8 @@
 import type { Clock } from '../../contracts/ports.ts';
+import { BULK_WAIT_MS_MAX } from '../http-limits.ts';
 
 /** The longest time for which one reading of the rate holds: the end of a checkpoint lifts the limit at once. */
 const INTERVAL_MS_MAX = 100;
-/** The longest wait of a batch without a timeout: a third of the 60 s that a request may take at most. */
-export const WAIT_MS_MAX = 20_000;
 
 export interface ThrottleWait {
   readonly waitMsMax?: number | undefined;
@@ -34,7 +33,7 @@ export class WriteThrottle {
   ) {}
 
   /** Undefined if the batch may start now. Otherwise resolves to true when it may, or to false after `waitMsMax`. */
-  take(bytes: number, { waitMsMax = WAIT_MS_MAX, isAbandoned }: ThrottleWait = {}): Promise<boolean> | undefined {
+  take(bytes: number, { waitMsMax = BULK_WAIT_MS_MAX, isAbandoned }: ThrottleWait = {}): Promise<boolean> | undefined {
     const nowMs = this.clock.monotonicMs();
     if (this.waiting.length === 0) {
       if (this.tryTake(bytes, nowMs)) return undefined;

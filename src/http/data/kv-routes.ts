@@ -7,10 +7,11 @@ import type { Condition } from '../../core/condition.ts';
 import { KEY_BYTES_MAX } from '../../core/ids.ts';
 import { DELETE, type KeyChange, type Put, TOUCH } from '../../core/key-change.ts';
 import { TIMEOUT_MS_MAX } from '../../core/timeout.ts';
-import { keyDemand } from '../../serving/admission/demand.ts';
+import { type Demand, keyDemand } from '../../serving/admission/demand.ts';
 import { valueBytesMax, valueBytesMaxOfKey } from '../../serving/value-limit.ts';
 import { type Environment, nodeHandler } from '../environment.ts';
 import type { HttpContext } from '../http-context.ts';
+import { BULK_WAIT_MS_MAX } from '../http-limits.ts';
 import { allow, type KeyRight } from '../middleware/allow.ts';
 import {
   badParameter,
@@ -58,14 +59,27 @@ async function read(http: HttpContext, ctx: RequestContext): Promise<void> {
   respondToRead(http, ctx, await http.api.keys.get(request));
 }
 
-/** Admits a request for one key. It may wait for half of its timeout. Errors: those of {@link takeTurn}. */
+/**
+ * Admits a request for one key. It may wait for half of its timeout, except that a large value which sets none waits
+ * like a batch. Errors: those of {@link takeTurn}.
+ */
 export function keyTurn(
   http: HttpContext,
   ctx: RequestContext,
   bucket: string,
-  { timeoutMs = defaultTimeoutMs(http, ctx.heldBytes) }: { readonly timeoutMs?: number | undefined },
+  { timeoutMs }: { readonly timeoutMs?: number | undefined },
 ): Promise<void> | undefined {
-  return takeTurn(http, ctx, keyDemand(bucket, ctx.heldBytes), timeoutMs / 2);
+  const demand = keyDemand(bucket, ctx.heldBytes);
+  if (timeoutMs === undefined && demand.kind === 'large-values') return largeValueTurn(http, ctx, demand);
+  return takeTurn(http, ctx, demand, (timeoutMs ?? defaultTimeoutMs(http, ctx.heldBytes)) / 2);
+}
+
+/** The wait extends the default timeout, unless the client may have given up meanwhile (rule no-late-writes). */
+async function largeValueTurn(http: HttpContext, ctx: RequestContext, demand: Demand): Promise<void> {
+  const arrivedMs = http.options.clock.monotonicMs();
+  await takeTurn(http, ctx, demand, BULK_WAIT_MS_MAX);
+  // A socket that is paused for pipelined requests does not show that its client has closed it.
+  if (http.waitedMs(ctx) > 0 && !ctx.socket.isPaused()) ctx.extensionMs = Math.floor(ctx.clientWaitedMs(arrivedMs));
 }
 
 export function readRequest(http: HttpContext, ctx: RequestContext, { bucket, key }: ObjectAddress): GetRequest {
@@ -173,7 +187,7 @@ export function writeRequest(
 ): WriteRequest {
   const { r, w, pw, sloppy, returnValue, explain, ttlMs } = parameters;
   const { headers } = ctx;
-  const timeoutMs = http.timeLeft(ctx, parameters.timeoutMs ?? defaultTimeoutMs(http, ctx.heldBytes));
+  const timeoutMs = http.timeLeft(ctx, parameters.timeoutMs ?? defaultTimeoutMs(http, ctx.heldBytes) + ctx.extensionMs);
   const { causalContext: context, idempotencyKey } = headers;
   const traceparent = traceparentOf(headers);
   // One literal: two that are spread into one object take 2.7 us more.

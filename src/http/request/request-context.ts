@@ -46,6 +46,8 @@ export class RequestContext {
   heldBytes = 0;
   /** Its seats, once it has been admitted. */
   grant: Grant | undefined;
+  /** The part of its wait for those seats that does not count towards its default timeout. */
+  extensionMs = 0;
   /** Rejects the body that is being read; undefined if none is. */
   failBody: ((error: StoreError) => void) | undefined;
   /** Why the rest of the body will never arrive, for a route that begins to read it later. */

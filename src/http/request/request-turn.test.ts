@@ -1,3 +1,4 @@
+import { Socket } from 'node:net';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import {
   connectTo,
@@ -92,4 +93,33 @@ test.each([
   clock.advance(BUSY_LEASE_MS);
   await response;
   expect(write.mock.calls).toMatchObject([[{ ageMs: 50 + BUSY_LEASE_MS }]]);
+});
+
+test('a large value without a timeout has the whole default timeout after its wait', async () => {
+  const { http, clock, untilInFlight } = await startBusy();
+  const write = vi.spyOn(http.store, 'write');
+  const put = (target: string) => http.request('PUT', target, [], LARGE);
+  const waiting = put('/v1/kv/b/waiting');
+  await untilInFlight(2);
+  clock.advance(BUSY_LEASE_MS);
+  expect((await waiting).status).toBe(204);
+  await put('/v1/kv/b/at-once');
+  const [afterWait, atOnce] = write.mock.calls.map(([{ timeoutMs }]) => timeoutMs);
+  expect(afterWait).toBe(atOnce);
+});
+
+test('the wait of a large value counts if pipelined requests could hide that its client has closed', async () => {
+  const { http, clock, untilInFlight } = await startBusy();
+  const write = vi.spyOn(http.store, 'write');
+  const pause = vi.spyOn(Socket.prototype, 'pause');
+  onTestFinished(() => pause.mockRestore());
+  const put = (key: string, ...headers: string[]) =>
+    requestBytes('PUT', `/v1/kv/b/${key}`, [...headers, `Content-Length: ${LARGE.length}`]) + LARGE;
+  const responses = readResponses(connectTo(http.port), put('first', 'Connection: keep-alive') + put('second'));
+  await untilInFlight(2);
+  const isPausedByServer = (one: unknown) => one instanceof Socket && one.localPort === http.port && one.isPaused();
+  await expect.poll(() => pause.mock.contexts.some(isPausedByServer)).toBe(true);
+  clock.advance(BUSY_LEASE_MS);
+  await responses;
+  expect(write.mock.calls[0]?.[0].timeoutMs).toBeLessThan(BUSY_LEASE_MS);
 });

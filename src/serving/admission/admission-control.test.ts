@@ -219,6 +219,7 @@ describe('rejections', () => {
   test.each([
     [listing('b', 32), 30],
     [batchDemand('b', 1 << 20), 60],
+    [keyDemand('b', 1 << 20), 60],
   ])('$kind may wait for seconds, but not beyond their own limit', async (demand, count) => {
     const { client, pass } = startNode();
     const [patient, hasty] = [client(demand, 50), client(demand, 50, { waitMsMax: 100 })];

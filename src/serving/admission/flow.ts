@@ -96,7 +96,7 @@ export class Flow {
   takeOverdue(nowMs: number, elapsedMs: number, spared: number): readonly WaitingRequest[] {
     this.startedCost *= Math.exp(-elapsedMs / QUEUE_TIMEOUT_MS);
     // A bulk load is slowed down, not rejected.
-    let surplus = this.kind === 'batches' ? 0 : this.requests.size - spared;
+    let surplus = this.kind === 'batches' || this.kind === 'large-values' ? 0 : this.requests.size - spared;
     const overdue = this.requests.extract((request) => {
       const waitedMs = nowMs - request.sinceMs;
       if (surplus-- <= 0 || waitedMs < QUEUE_TIMEOUT_MS) return this.isTooLate(request, nowMs);
