@@ -48,7 +48,10 @@ class Owner {
       timestamp = timestampAfter(timestamp, nowMs);
       return timestamp;
     };
-    const hlc = { next, reserve: (sequence: number) => sequence, last: NO_TIMESTAMP };
+    const observe = (other: typeof timestamp) => {
+      if (other > timestamp) timestamp = other;
+    };
+    const hlc = { next, observe, reserve: (sequence: number) => sequence, last: NO_TIMESTAMP };
     const deps = {
       ...{
         hlc,

@@ -21,6 +21,9 @@ export function plainVersions(
       last = timestampAfter(last, nowMs());
       return last;
     },
+    observe: (timestamp: Timestamp) => {
+      if (timestamp > last) last = timestamp;
+    },
     reserve: (sequence: number) => sequence,
   };
   return {

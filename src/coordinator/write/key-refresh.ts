@@ -4,7 +4,7 @@
  * A CRDT operation continues the value that its coordinator holds. If that owner has missed a change of the expiry, the
  * operation would revive an expired value, and no merge could tell. So an owner that may be behind first reads the
  * summaries of a majority, and if they show writes that it lacks, their deltas or the whole key. Any owner does the
- * same before it rejects a write for the key's type.
+ * same before it rejects a write for the key's type, and before an operation that may be a late copy shortens the expiry.
  */
 
 import { StoreError } from '../../contracts/errors.ts';
@@ -13,8 +13,11 @@ import { actorMember } from '../../core/causality/dot.ts';
 import { type DotSet, dotsIn, EMPTY_DOTS, hasFloor, isSubset, subtract } from '../../core/causality/dot-set.ts';
 import type { HintedWrites } from '../../core/causality/hinted-writes.ts';
 import { canMergeDelta } from '../../core/causality/partial-container.ts';
+import { expiryTimeMs } from '../../core/causality/timestamp.ts';
 import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
+import { visibleUntilMs } from '../../core/crdt/crdt-kind.ts';
 import type { NodeId } from '../../core/ids.ts';
+import { lastTimestamp } from '../../core/reduction/reduction.ts';
 import { LWW_FOREVER } from '../../core/versions/kind.ts';
 import { SUSPECT_AFTER_MS } from '../../membership/failure-detection/failure-detector.ts';
 import { FETCH_DELTAS, readDeltasReply, writeDeltasRequest } from '../../replica/messages/fetch-deltas.ts';
@@ -25,6 +28,7 @@ import { askNodes } from '../driver/ask-nodes.ts';
 import { drive } from '../driver/driver.ts';
 import { type ReadDeps, readMerged } from '../read/eventual-reads.ts';
 import { withFields } from './read-before-write.ts';
+import { isRepeatableOperation } from './store-attempts.ts';
 import { type StoreDeps, type StoreReply, storeHere } from './store-here.ts';
 import { SummaryMachine } from './summary-machine.ts';
 import { majorityFor } from './summary-read.ts';
@@ -32,7 +36,7 @@ import type { StoreMessage, WriteChannels } from './write-messages.ts';
 
 export interface RefreshDeps extends StoreDeps, ReadDeps {}
 
-type RefreshReason = 'may be behind' | 'wrong type';
+type RefreshReason = 'may be a late copy' | 'may be behind' | 'wrong type';
 
 /** The share of a write's time that the refresh may take. Another owner, or the error, gets the rest. */
 const REFRESH_SHARE = 3 / 4;
@@ -45,11 +49,34 @@ export function storeWhenCurrent(
   timeoutMs: number,
   listener: OutcomeListener<StoreReply>,
 ): void {
-  const isBehind = concernsCrdt(message.write) && mayBeBehind(deps, message);
-  const reply = isBehind ? undefined : tryStoring(deps, message);
+  const reason = reasonToRefreshFirst(deps, message);
+  const reply = reason === undefined ? tryStoring(deps, message) : undefined;
   if (reply !== undefined) return listener.done(reply);
-  const reason = isBehind ? 'may be behind' : 'wrong type';
-  void refreshAndStore(deps, channels, withOwnValue(message), timeoutMs, reason, listener);
+  void refreshAndStore(deps, channels, withOwnValue(message), timeoutMs, reason ?? 'wrong type', listener);
+}
+
+function reasonToRefreshFirst(deps: RefreshDeps, message: StoreMessage): RefreshReason | undefined {
+  if (!concernsCrdt(message.write) || message.mode === 'repeat' || !isOwner(deps, message)) return undefined;
+  if (shortensLaterExpiry(deps, message.write)) return 'may be a late copy';
+  return mayBeBehind(deps, message) ? 'may be behind' : undefined;
+}
+
+/**
+ * Whether the operation would shorten an expiry that is later than its own timestamp. Either its node's clock is behind,
+ * or it is the late copy of an operation that another owner has applied. Only the receipt of that one can tell.
+ */
+function shortensLaterExpiry({ replicas, peerClocks }: RefreshDeps, write: WriteToStore): boolean {
+  const { timestamp, ttlMs } = write;
+  if (timestamp === undefined || ttlMs === undefined || !isRepeatableOperation(write)) return false;
+  try {
+    const { siblings } = replicas.of(write.partition).container(write.key);
+    const latest = lastTimestamp(siblings);
+    return timestamp <= latest && expiryTimeMs(latest, peerClocks.nowMs(), ttlMs) < visibleUntilMs(siblings);
+  } catch (error) {
+    // The key is damaged. `storeHere` finds that too, and leaves the write to another owner.
+    if (error instanceof StoreError) return false;
+    throw error;
+  }
 }
 
 /** Refreshes at most once for each reason. It takes a listener, so that no other write runs before the replication. */
@@ -96,10 +123,8 @@ function tryStoring(deps: RefreshDeps, message: StoreMessage): StoreReply | unde
   }
 }
 
-/** Whether this node is an owner that may lack a write from over a second ago. */
-function mayBeBehind(deps: RefreshDeps, message: StoreMessage): boolean {
-  const { view, write, mode } = message;
-  if (mode === 'repeat' || !isOwner(deps, message)) return false;
+/** Whether this owner may lack a write from over a second ago. */
+function mayBeBehind(deps: RefreshDeps, { view, write }: StoreMessage): boolean {
   return view.servingOwnersOf(write.partition).some(({ id }) => id !== deps.self && !keepsUpWith(deps, write, id));
 }
 

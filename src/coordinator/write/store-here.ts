@@ -111,7 +111,8 @@ function needsSummary(deps: StoreDeps, message: StoreMessage, local: Contact): b
   const replica = deps.replicas.of(write.partition);
   const latest = receipts.slice(0, TOKEN_LATEST_RECEIPTS);
   if (mayLackReceipts(write) && latest.every(({ dot }) => !hasDot(replica.causalClock, dot))) return true;
-  if (timestamp === undefined || lwwUntil(view.state, write.key) !== LWW_FOREVER) return false;
+  if (timestamp === undefined || write.change.kind === 'operate') return false;
+  if (lwwUntil(view.state, write.key) !== LWW_FOREVER) return false;
   return timestamp < lastTimestamp(replica.container(write.key).siblings);
 }
 

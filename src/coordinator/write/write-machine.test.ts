@@ -52,7 +52,13 @@ class Put {
     const address = { epoch: view.epoch, partition: partition(0), key: objectKey('b', 'k') };
     const write = { ...clientWrite(address, 'v'), w: 2, ...more };
     this.machine = new WriteMachine(
-      { self, plans, summaries: { timestampAfter: () => OWN_TIMESTAMP }, unique: () => 'name' },
+      {
+        self,
+        plans,
+        hlc: { next: () => OWN_TIMESTAMP },
+        summaries: { timestampAfter: () => OWN_TIMESTAMP },
+        unique: () => 'name',
+      },
       {
         write,
         view,

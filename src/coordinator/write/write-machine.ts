@@ -1,12 +1,12 @@
 import { type ErrorDetails, StoreError } from '../../contracts/errors.ts';
 import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
 import type { KeySummary } from '../../core/contexts/key-summary.ts';
-import { onlyRemoves } from '../../core/crdt/operation.ts';
 import { forwardedName } from '../../core/idempotency/forwarded-name.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
 import { requiredBy } from '../../core/quorum/quorum-spec.ts';
 import { ALL_ZONES } from '../../core/versions/version.ts';
+import type { HybridClock } from '../../replica/hybrid-clock.ts';
 import type { KeySummaries } from '../../replica/messages/key-summaries.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
 import { type Failed, type Machine, NO_EFFECTS, type Replied } from '../driver/machine.ts';
@@ -21,7 +21,7 @@ import {
   withSummary,
 } from './read-before-write.ts';
 import { ReplicationMachine } from './replication-machine.ts';
-import { StoreAttempts } from './store-attempts.ts';
+import { isRepeatableOperation, StoreAttempts } from './store-attempts.ts';
 import { majorityFor, SummaryRead } from './summary-read.ts';
 import type {
   AppliedWrite,
@@ -37,6 +37,7 @@ import type {
 export interface WriteQueries {
   readonly self: NodeId;
   readonly plans: Pick<RequestPlans, 'plan'>;
+  readonly hlc: Pick<HybridClock, 'next'>;
   readonly summaries: Pick<KeySummaries, 'timestampAfter'>;
   /** Returns a text that no node has returned before. */
   readonly unique: () => string;
@@ -278,12 +279,16 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
 
   /**
    * Gives all copies one timestamp. A put also gets an idempotency key, by which owners recognise its copies, or each
-   * would become a sibling. Copies of a delete or of an LWW put make no further siblings, so they need none.
+   * would become a sibling. Copies of a delete or of an LWW put make no further siblings, so they need none. By its
+   * timestamp, the late copy of a CRDT operation does not undo a later change of the expiry.
    */
   private forwarded(): WriteToStore {
     const { write, queries } = this;
     const { isLww, readAt = NO_TIMESTAMP, timeoutMs } = this.task;
-    if (write.change.kind === 'operate' || this.isStampedByOwner) return write;
+    if (!this.isRepeatable) return write;
+    // Under LWW, `timestampAfter` may be far in the past. An owner rejects that in a put, but not in an operation.
+    if (write.change.kind === 'operate')
+      return withFields(write, { timestamp: write.timestamp ?? queries.hlc.next(readAt) });
     const needsKey = write.idempotencyKey === undefined && write.change.kind === 'put' && !isLww;
     return withFields(write, {
       timestamp: write.timestamp ?? queries.summaries.timestampAfter(write.key, readAt),
@@ -291,15 +296,9 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     });
   }
 
-  /**
-   * Whether several coordinators may get the write. Of CRDT operations, that holds only for keyed ones that count or
-   * remove: a late copy of another one would restore an element or a field that was removed in between. That of
-   * an increment does not count, although it can restore a removed counter as 0.
-   */
+  /** Whether several coordinators may get the write. */
   private get isRepeatable(): boolean {
-    const { change, idempotencyKey } = this.write;
-    if (change.kind !== 'operate') return !this.isStampedByOwner;
-    return idempotencyKey !== undefined && (change.operation.type === 'counter' || onlyRemoves(change.operation));
+    return this.write.change.kind === 'operate' ? isRepeatableOperation(this.write) : !this.isStampedByOwner;
   }
 
   /** A write that needs every owner, or every zone, is as slow at any coordinator. */

@@ -36,7 +36,7 @@ export interface ForwardedWrite extends KeyAddress {
  * timestamp and rank, so that all attempts are ordered alike.
  */
 export interface WriteToStore extends ForwardedWrite {
-  /** Default: a new one, later than all siblings. A CRDT operation also gets one if its entries are later than this. */
+  /** Default: a new one, later than all siblings. A CRDT operation is raised to just above the key's entries. */
   readonly timestamp?: Timestamp | undefined;
   /** Default: the timestamp. */
   readonly rank?: Timestamp | undefined;

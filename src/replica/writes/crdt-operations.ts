@@ -38,7 +38,7 @@ import type { HybridClock } from '../hybrid-clock.ts';
 import type { ClientWrite, FirstAttempt, MayContinue, NewWrite } from './client-write.ts';
 
 export interface CrdtOperationsDeps {
-  readonly hlc: Pick<HybridClock, 'next'>;
+  readonly hlc: Pick<HybridClock, 'next' | 'observe'>;
   readonly nowMs: () => number;
   /** 0..2^64-1. */
   readonly hash64: (text: string) => bigint;
@@ -72,14 +72,12 @@ export class CrdtOperations {
     const { container, causalClock, mayContinue } = before;
     const { key, ttlMs, context, sums: seen = NO_STATES } = write;
     const { type } = operation;
-    const { hlc, receiptMs } = this.deps;
+    const { receiptMs } = this.deps;
     const nowMs = Math.floor(this.deps.nowMs());
     if (seen.length > 0) this.checkRemovable(write, container, removedBy(operation, seen));
     const affected = affectedBy(container.siblings, operation, nowMs);
     if (affected === undefined) this.checkType(key, container, type);
-    const latest = affected?.lastTimestamp ?? lastTimestamp(container.siblings);
-    // An assignment that arrives late must not overtake one that has followed it at other owners.
-    const timestamp = write.timestamp !== undefined && write.timestamp > latest ? write.timestamp : hlc.next(latest);
+    const timestamp = this.timestampOf(write, affected?.lastTimestamp ?? lastTimestamp(container.siblings));
     const { covered, added, sums, unseen } = applyOrReject(affected?.siblings ?? container.siblings, operation, {
       dot,
       causalClock,
@@ -108,6 +106,18 @@ export class CrdtOperations {
       timestamp,
       delta: { siblings: withoutOrphans(added), context: addDots(covered, [...dots, ...dotsOfSiblings(orphans)]) },
     };
+  }
+
+  /**
+   * An operation follows the entries that it finds. One that has been given a timestamp is raised no further than that:
+   * it may arrive late, and must not overtake an assignment or an expiry that has followed it at other owners.
+   */
+  private timestampOf({ timestamp: given }: ClientWrite, latest: Timestamp): Timestamp {
+    const { hlc } = this.deps;
+    if (given === undefined) return hlc.next(latest);
+    const timestamp = Math.max(given, latest + 1) as Timestamp;
+    hlc.observe(timestamp);
+    return timestamp;
   }
 
   private newReceipt(write: ClientWrite, neededUntilMs: number): NewReceipt | undefined {

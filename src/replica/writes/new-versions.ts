@@ -24,7 +24,7 @@ import { CrdtOperations, type CrdtOperationsDeps } from './crdt-operations.ts';
 import { touchValues } from './touch-values.ts';
 
 export interface NewVersionsDeps extends CrdtOperationsDeps {
-  readonly hlc: Pick<HybridClock, 'next' | 'reserve'>;
+  readonly hlc: Pick<HybridClock, 'next' | 'observe' | 'reserve'>;
   readonly checksum32: (bytes: Uint8Array) => number;
   /** Omits the receipts of forwarded puts of which this owner has applied every copy. */
   readonly withoutSpent?: (partition: Partition, receipts: readonly EncodedReceipt[]) => readonly EncodedReceipt[];

@@ -7,6 +7,7 @@ import { StoreError } from '../../../src/contracts/errors.ts';
 import type { GetResult, WriteRequest, WriteResult } from '../../../src/coordinator/api.ts';
 import { objectKey } from '../../../src/core/ids.ts';
 import { objectStateKey } from '../../../src/storage/state/state-format.ts';
+import { increment } from '../../support/crdts.ts';
 import { InProcessCluster, type InProcessOptions } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';
@@ -88,6 +89,14 @@ describe('a write of a key that its first owner cannot read', () => {
     });
     const removed = await cluster.settle(api(owner(0)).keys.write(remove(KEY, { context, returnValue: true })));
     expect(valuesOf({ siblings: removed.siblings ?? [] })).toEqual(['after']);
+  });
+
+  it('is left to another owner when it is an increment that may be a late copy', async () => {
+    const change = { kind: 'operate', operation: { type: 'counter', steps: [increment(1)] } } as const;
+    await cluster.settle(api(owner(1)).keys.write(remove(KEY)));
+    forwards = [];
+    await write(owner(0), '', { change, idempotencyKey: 'once', ttlMs: 60_000 });
+    expect(forwards).toEqual([owner(1)]);
   });
 
   it('is stored once, and nothing of it where it was refused (hedge-same-write)', async () => {

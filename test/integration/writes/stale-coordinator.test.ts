@@ -168,6 +168,67 @@ describe('an owner that may be behind (current-key-first)', () => {
   });
 });
 
+describe('the late copy of a forwarded operation (hedge-same-write)', () => {
+  /** Forwards the operation to the stale owner in vain, and returns the function that delivers that copy at last. */
+  async function hedge(started: Started, request: WriteRequest) {
+    const { cluster, stale, outsider, write } = started;
+    const held: Uint8Array[] = [];
+    cluster.loses = (from, to, message) => {
+      const method = requestMethod(message);
+      if (to === stale && method === METHOD.store) return held.push(Uint8Array.from(message)) > 0;
+      return (from === stale && REPAIRS.includes(method)) || (to === stale && method === METHOD.replicate);
+    };
+    await write(outsider, { ageMs: 0, ...request, idempotencyKey: 'once', ttlMs: 3000, timeoutMs: 10_000 });
+    expect(held).toHaveLength(1);
+    started.withholdWrites();
+    return async () => {
+      await cluster.pass(10);
+      for (const message of held) cluster.send(outsider, stale, message);
+      await cluster.pass(10);
+      cluster.loses = () => false;
+      await cluster.pass(5000);
+    };
+  }
+
+  it('of an increment does not undo a later change of the expiry', async () => {
+    const started = await startCluster(5);
+    const deliver = await hedge(started, operation('counter', increment(5)));
+    await started.write(started.other, operation('counter', increment(1)));
+    await deliver();
+    expect(await started.read()).toEqual(['6']);
+  });
+
+  it('of a removal does not undo a later change of the expiry', async () => {
+    const started = await startCluster(5);
+    const { other, write, read } = started;
+    const { context } = await write(other, operation('set', add('a'), { w: 'all' }));
+    await write(other, operation('set', add('b'), { w: 'all' }));
+    const deliver = await hedge(started, operation('set', removal('a'), { context }));
+    await write(other, operation('set', add('c')));
+    await deliver();
+    expect(await read()).toEqual(['["b","c"]']);
+  });
+
+  it('does not undo it at an owner that has applied another increment meanwhile', async () => {
+    const started = await startCluster(5);
+    const { cluster, stale, other, write, read } = started;
+    const deliver = await hedge(started, operation('counter', increment(5)));
+    await write(stale, operation('counter', increment(10), { w: 1 }));
+    await cluster.pass(10);
+    await write(other, operation('counter', increment(1)));
+    await deliver();
+    expect(await read()).toEqual(['16']);
+  });
+
+  it.each([0, undefined])('does not undo it at the owner that has made that change (age %s)', async (ageMs) => {
+    const started = await startCluster(5);
+    const deliver = await hedge(started, operation('counter', increment(5), { ageMs }));
+    await started.write(started.stale, operation('counter', increment(1), { w: 1 }));
+    await deliver();
+    expect(await started.read()).toEqual(['6']);
+  });
+});
+
 describe('an increment', () => {
   async function requestsOfIncrement({ cluster, stale, write }: Started, more: Partial<WriteRequest> = {}) {
     const methods: unknown[] = [];
@@ -183,6 +244,18 @@ describe('an increment', () => {
   it('with an Idempotency-Key takes one round trip if it is marked as the first attempt', async () => {
     const methods = await requestsOfIncrement(await startCluster(3), { idempotencyKey: 'once', ageMs: 0 });
     expect(methods).toEqual([METHOD.replicate, METHOD.replicate]);
+  });
+
+  it.each(['siblings', 'lww'] as const)('that is forwarded to a busy counter reads nothing (%s)', async (conflict) => {
+    const { cluster, stale, outsider } = await startCluster(5);
+    await cluster.settle(cluster.node(outsider).api.putBucket('b', { conflict }, 2000));
+    await cluster.pass(1500);
+    const methods: unknown[] = [];
+    cluster.loses = (_, __, message) => methods.push(requestMethod(message)) < 0;
+    const begin = (node: string) =>
+      cluster.node(node).api.keys.write(operation('counter', increment(1), { idempotencyKey: node, ageMs: 0 }));
+    await cluster.settle(Promise.all([begin(outsider), begin(stale)]));
+    expect(methods.filter((method) => method === METHOD.store || method === METHOD.summary)).toEqual([METHOD.store]);
   });
 
   it('that reads for its receipt returns a context that covers it, even if another one follows that read', async () => {
