@@ -45,8 +45,16 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
     name: 'an owner that may be behind applies an operation at once',
     rule: 'current-key-first',
     file: 'coordinator/write/key-refresh.js',
-    find: ' && mayBeBehind(deps, message)',
-    replace: ' && false',
+    find: 'return mayBeBehind(deps, message)',
+    replace: 'return false',
+    test: STALE_COORDINATOR,
+  },
+  {
+    name: 'a late copy of an operation shortens the expiry without a read for its receipt',
+    rule: 'current-key-first',
+    file: 'coordinator/write/key-refresh.js',
+    find: 'if (shortensLaterExpiry(deps, message.write))',
+    replace: 'if (false)',
     test: STALE_COORDINATOR,
   },
   {
