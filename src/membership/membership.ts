@@ -122,7 +122,7 @@ export class Membership {
     return this.options.logger;
   }
 
-  get folder(): Pick<DataFolder, 'isUpgraded' | 'hasLatestFormat' | 'onUpgradedPeer'> {
+  get folder(): Pick<DataFolder, 'format' | 'hasLatestFormat' | 'onUpgradedPeer'> {
     return this.groupMembership.folder;
   }
 

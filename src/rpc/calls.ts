@@ -6,7 +6,17 @@ import type { PeerLateness } from '../core/hedging/peer-lateness.ts';
 import type { NodeId } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import { batchHandler } from './batch-handler.ts';
-import { ENVELOPE, readError, writeDeadline, writeFailure, writeNotice, writeReply, writeRequest } from './envelope.ts';
+import {
+  ENVELOPE,
+  markedFormat,
+  readError,
+  writeDeadline,
+  writeFailure,
+  writeFormatMark,
+  writeNotice,
+  writeReply,
+  writeRequest,
+} from './envelope.ts';
 import {
   awaitingEpoch,
   awaitingKey,
@@ -49,7 +59,7 @@ export interface CallsOptions {
   readonly logger: Logger;
   /** This node's hybrid logical clock, which every message carries (rule causal-timestamps). Default: none. */
   readonly hlc?: MessageClock;
-  /** Every message says whether its sender's data folder is upgraded (rule upgrade-before-data). Default: it is not. */
+  /** Every message announces the format of its sender's data folder (rule upgrade-before-data). Default: none. */
   readonly folder?: UpgradableFolder;
   /** For methods with an epoch. Default: their requests never wait. */
   readonly views?: ViewDeps;
@@ -72,12 +82,11 @@ export interface MessageClock {
 }
 
 interface UpgradableFolder {
-  readonly isUpgraded: boolean;
-  readonly hasLatestFormat: boolean;
-  onUpgradedPeer(hasLatestFormat: boolean): void;
+  readonly format: number;
+  onUpgradedPeer(format: number): void;
 }
 
-const NO_FOLDER: UpgradableFolder = { isUpgraded: false, hasLatestFormat: false, onUpgradedPeer() {} };
+const NO_FOLDER: UpgradableFolder = { format: 0, onUpgradedPeer() {} };
 const NO_HLC: MessageClock = { last: NO_TIMESTAMP, observePeer() {} };
 const METHODS = 256;
 const PENDING_MAX = 16_384;
@@ -274,8 +283,9 @@ export class Calls implements ReplySender {
 
   private dispatch(from: NodeId, reader: ByteReader): void {
     let kind = reader.u8();
-    if (kind === ENVELOPE.latest || kind === ENVELOPE.upgraded) {
-      this.folder.onUpgradedPeer(kind === ENVELOPE.latest);
+    const format = markedFormat(kind);
+    if (format !== undefined) {
+      this.folder.onUpgradedPeer(format);
       kind = reader.u8();
     }
     let dueMs = Number.POSITIVE_INFINITY;
@@ -357,8 +367,6 @@ export class Calls implements ReplySender {
   }
 
   private withHeader(writer: ByteWriter): ByteWriter {
-    writer.reset().varint(this.hlc.last);
-    if (this.folder.hasLatestFormat) return writer.u8(ENVELOPE.latest);
-    return this.folder.isUpgraded ? writer.u8(ENVELOPE.upgraded) : writer;
+    return writeFormatMark(writer.reset().varint(this.hlc.last), this.folder.format);
   }
 }

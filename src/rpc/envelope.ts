@@ -7,19 +7,31 @@
  * reply    [hlc][2][u32 nonce][id][body]
  * failure  [hlc][3][u32 nonce][id][code][message], and [subcode] if it has one
  * due      [hlc][4][deadlineMs], then a notice or request without its hlc
- * upgraded [hlc][5], then any of the above without its hlc
- * latest   [hlc][6], likewise
+ * upgraded [hlc][5, 6 or 7], then any of the above without its hlc
  * ```
  * `hlc` is the sender's hybrid logical clock timestamp.
  * `nonce` belongs to one run of the caller's process, `id` to one call of that run. A request carries the time that
  * remains, rounded down, since clocks differ. `deadlineMs` is on the receiver's monotonic clock, for messages that must
- * not take effect late. `upgraded` wraps every message of a node whose data folder has format 6, and `latest` for 7.
+ * not take effect late. `upgraded` wraps every message of a node whose data folder has format 6, 7 or 8.
  */
 
 import { ERROR_CODES, type PeerError, SUBCODES } from '../contracts/errors.ts';
 import type { ByteReader, ByteWriter } from '../core/bytes.ts';
 
-export const ENVELOPE = { notice: 0, request: 1, reply: 2, failure: 3, due: 4, upgraded: 5, latest: 6 } as const;
+export const ENVELOPE = { notice: 0, request: 1, reply: 2, failure: 3, due: 4 } as const;
+
+const MARKED_FORMATS = { least: 6, latest: 8 } as const;
+
+/** Announces the format of the sender's data folder, if that has a mark. */
+export function writeFormatMark(writer: ByteWriter, format: number): ByteWriter {
+  return format < MARKED_FORMATS.least ? writer : writer.u8(format - 1);
+}
+
+/** The folder format that this first byte of an envelope announces. Undefined if it is no such mark. */
+export function markedFormat(byte: number): number | undefined {
+  const format = byte + 1;
+  return format >= MARKED_FORMATS.least && format <= MARKED_FORMATS.latest ? format : undefined;
+}
 
 const MESSAGE_CHARS_MAX = 256;
 

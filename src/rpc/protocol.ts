@@ -6,10 +6,10 @@
  */
 
 /** Incremented with every release. Two nodes use the highest version that both support. */
-export const PROTOCOL_VERSION = 21;
+export const PROTOCOL_VERSION = 22;
 /** The lowest version that this release still supports, for rolling upgrades. */
-export const PROTOCOL_VERSION_MIN = 20;
+export const PROTOCOL_VERSION_MIN = 21;
 /** The first release with {@link PROTOCOL_VERSION_MIN}. Earlier ones must be upgraded to it first. */
-export const RELEASE_MIN = '0.9.0';
+export const RELEASE_MIN = '0.10.0';
 /** The first version, and its release, that reads the latest folder format. A node with that format rejects others. */
-export const LATEST_FORMAT_FROM = { least: 21, release: '0.10.0' } as const;
+export const LATEST_FORMAT_FROM = { least: 22, release: '0.11.0' } as const;

@@ -1,6 +1,6 @@
 import { ByteReader, DecodeError } from '../../src/core/bytes.ts';
 import type { NodeId } from '../../src/core/ids.ts';
-import { ENVELOPE } from '../../src/rpc/envelope.ts';
+import { ENVELOPE, markedFormat } from '../../src/rpc/envelope.ts';
 import { METHOD } from '../support/methods.ts';
 import type { Fate } from './world/simulated-network.ts';
 
@@ -68,7 +68,7 @@ export function messageKind(bytes: Uint8Array): MessageKind | undefined {
     const reader = new ByteReader(bytes);
     reader.varint();
     let kind = reader.u8();
-    if (kind === ENVELOPE.upgraded || kind === ENVELOPE.latest) kind = reader.u8();
+    if (markedFormat(kind) !== undefined) kind = reader.u8();
     if (kind === ENVELOPE.due) {
       reader.varint();
       kind = reader.u8();

@@ -2,7 +2,7 @@
 
 import { unpack } from 'msgpackr';
 import { ByteReader, ByteWriter } from '../../src/core/bytes.ts';
-import { ENVELOPE } from '../../src/rpc/envelope.ts';
+import { ENVELOPE, markedFormat } from '../../src/rpc/envelope.ts';
 import { METHOD } from './methods.ts';
 
 /** The method of a request; undefined for everything else. */
@@ -37,7 +37,7 @@ export function noticeMethod(message: Uint8Array): number | undefined {
 function withoutHeader(message: Uint8Array): Uint8Array {
   const reader = new ByteReader(message);
   reader.varint();
-  if (reader.peekVarint() === ENVELOPE.upgraded || reader.peekVarint() === ENVELOPE.latest) reader.u8();
+  if (markedFormat(reader.peekVarint()) !== undefined) reader.u8();
   if (reader.peekVarint() === ENVELOPE.due) {
     reader.u8();
     reader.varint();

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { registryEnvironment } from './registry.ts';
 
-const PREVIOUS = { version: '0.9.0', commit: '3775764cf11ac980a74527a5efaa27e6206d509b' };
+const PREVIOUS = { version: '0.10.0', commit: 'edfd832d1d96d883c84b3744c75cfdfe0f91eaac' };
 
 /** Vitest runs this file where it is, and `npm run faults` its compiled copy in `dist/`. */
 const ROOT = fileURLToPath(new URL(import.meta.url.endsWith('.ts') ? '../..' : '../../..', import.meta.url));

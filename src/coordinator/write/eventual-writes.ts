@@ -5,10 +5,9 @@ import { sleep } from '../../contracts/ports.ts';
 import { EMPTY_DOTS } from '../../core/causality/dot-set.ts';
 import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
 import { isSloppyBucket, lwwUntil } from '../../core/cluster/bucket-properties.ts';
-import { olderMember } from '../../core/cluster/member-status.ts';
 import { NO_FACTS } from '../../core/contexts/context-facts.ts';
 import { type OpenedContext, openContext, sealContext } from '../../core/contexts/context-token.ts';
-import { onlyRemoves, withRoundedNumbers } from '../../core/crdt/operation.ts';
+import { onlyRemoves } from '../../core/crdt/operation.ts';
 import { type ObjectKey, objectKey } from '../../core/ids.ts';
 import { LWW_FOREVER } from '../../core/versions/kind.ts';
 import { EncodedReceipt } from '../../core/versions/receipt.ts';
@@ -126,10 +125,7 @@ export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize
     sloppy: request.sloppy ?? isSloppyBucket(view.state, bucket),
     returnValue,
     context: opened?.context ?? (request.isNewKey && !isLww ? EMPTY_DOTS : undefined),
-    change:
-      change.kind === 'operate' && mustRound(view, request)
-        ? { ...change, operation: withRoundedNumbers(change.operation) }
-        : change,
+    change,
     // The bucket's `ttl` does not apply to a removal (rule removals-keep-expiry).
     ttlMs: change.kind === 'operate' && onlyRemoves(change.operation) ? request.ttlMs : ttlMsOf(view, request),
     idempotencyKey: request.idempotencyKey,
@@ -149,16 +145,6 @@ export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize
   const readAt = opened?.timestamp;
   return { write, view, zone, isBatched, batchSize, isLww, r, isFirstAttempt, arrivedAt, readAt, timeoutMs };
 }
-
-/** The first protocol version whose nodes keep the digits of numbers in maps. */
-const EXACT_NUMBERS_FROM = 21;
-
-/**
- * Legacy: a coordinator of 0.9.0 would give exact numbers another digest than the rounded ones of a retry at that node,
- * and refuse the retry. Can go with protocol 20.
- */
-const mustRound = ({ state }: MembershipView, { idempotencyKey }: WriteRequest): boolean =>
-  idempotencyKey !== undefined && olderMember(state, EXACT_NUMBERS_FROM) !== undefined;
 
 function openToken(deps: EventualDeps, view: MembershipView, key: ObjectKey, token: string): OpenedContext {
   const opened = openContext(key, token, deps.tokenMac(view));

@@ -50,9 +50,9 @@ describe('the identity of a data folder', () => {
 
   it('keeps a node from starting with a folder of a later format, and says which release it needs', async () => {
     const disk = await openTestStore();
-    const identity = { ...expected, format: 8, readFrom: '0.11.0', store: 's' };
+    const identity = { ...expected, format: 9, readFrom: '0.12.0', store: 's' };
     disk.store.applyMeta([{ key: 'identity', value: pack(identity) }]);
-    const message = expect.stringContaining('install release 0.11.0 or a later one');
+    const message = expect.stringContaining('install release 0.12.0 or a later one');
     await expect(claimed(disk)).rejects.toMatchObject({ exitCode: 2, message });
   });
 });
@@ -82,10 +82,10 @@ describe('the format of a data folder', () => {
     };
   }
 
-  it.each([6, 7])('becomes %i with a message of such a node, if the folder belongs to a cluster', async (format) => {
+  it.each([6, 7, 8])('becomes %i with a message of such a node, if the folder belongs to a cluster', async (format) => {
     const [free, member] = [await openTestStore(), await openTestStore()];
-    (await claimed(free)).onUpgradedPeer(format === 7);
-    (await joined(member)).onUpgradedPeer(format === 7);
+    (await claimed(free)).onUpgradedPeer(format);
+    (await joined(member)).onUpgradedPeer(format);
     expect([formatOn(free), formatOn(member)]).toEqual([5, format]);
   });
 
@@ -95,23 +95,23 @@ describe('the format of a data folder', () => {
     expect(formatOn(disk)).toBe(5);
   });
 
-  it.each([2, 3, 4, 5])('goes from %i to 6 beside the previous release, and never back', async (format) => {
+  it.each([2, 3, 4, 5, 6])('goes from %i to 7 beside the previous release, and never back', async (format) => {
     const formatWith = await inFormat(format);
-    expect([formatWith(now, before, before), formatWith(now, before, tooOld)]).toEqual([6, 6]);
+    expect([formatWith(now, before, before), formatWith(now, before, tooOld)]).toEqual([7, 7]);
   });
 
-  it.each([5, 6])(
-    'goes from %i to 7 once every member has started with this release, and never back',
+  it.each([5, 6, 7])(
+    'goes from %i to 8 once every member has started with this release, and never back',
     async (format) => {
       const formatWith = await inFormat(format);
-      expect([before, 0, now, before].map((last) => formatWith(now, now, last))).toEqual([6, 6, 7, 7]);
+      expect([before, 0, now, before].map((last) => formatWith(now, now, last))).toEqual([7, 7, 8, 8]);
     },
   );
 
-  it.each([2, 3, 4, 5])('stays %i until this release may write: before, the node can return', async (format) => {
+  it.each([2, 3, 4, 5, 6])('stays %i until this release may write: before, the node can return', async (format) => {
     const formatWith = await inFormat(format);
     expect([formatWith(tooOld, tooOld, tooOld), formatWith(now, before, tooOld)]).toEqual([format, format]);
-    expect(formatWith(now, now, tooOld)).toBe(6);
+    expect(formatWith(now, now, tooOld)).toBe(7);
   });
 });
 

@@ -12,10 +12,12 @@ import { upgradeObstacle } from './skipped-release.ts';
 
 /** The format of new folders, and the first release that reads it. Earlier ones reject the folder. */
 const FORMAT = { format: 5, readFrom: '0.6.0' } as const;
-/** The format of a folder whose node may write: see {@link DataFolder.isUpgraded}. */
-const UPGRADED_FORMAT = { format: 6, readFrom: '0.8.0' } as const;
+/** The format of a folder whose node may write: see {@link DataFolder.raiseFormat}. */
+const WRITABLE_FORMAT = { format: 7, readFrom: '0.10.0' } as const;
 /** The format once every member has started with this release: see {@link DataFolder.hasLatestFormat}. */
-const LATEST_FORMAT = { format: 7, readFrom: LATEST_FORMAT_FROM.release } as const;
+const LATEST_FORMAT = { format: 8, readFrom: LATEST_FORMAT_FROM.release } as const;
+/** The formats that messages announce. A node of the previous release has 6 until all members have started with it. */
+const ANNOUNCED_FORMATS = [{ format: 6, readFrom: '0.8.0' }, WRITABLE_FORMAT, LATEST_FORMAT] as const;
 /** Legacy: earlier formats store tombstones with values. Can go when folders before format 4 need not open. */
 const FIRST_WITH_TOMBSTONES_APART = 4;
 
@@ -131,17 +133,20 @@ export class DataFolder {
   }
 
   /**
-   * Whether the folder has format 6 or later (rule upgrade-before-data). Every message of its node says so, and the
-   * receiver upgrades its own folder before it reads on. So no data reaches a folder that an earlier release would open
-   * and misread. Why not let each node decide by its cluster state alone? That may be behind.
+   * From format 6 on, every message of the node announces it, and the receiver upgrades its own folder before it reads
+   * on (rule upgrade-before-data). So no data reaches a folder that an earlier release would open and misread. Why not
+   * let each node decide by its cluster state alone? That may be behind.
    */
-  get isUpgraded(): boolean {
-    return this.identity !== undefined && this.identity.format >= UPGRADED_FORMAT.format;
+  get format(): number {
+    return this.identity?.format ?? FORMAT.format;
   }
 
-  /** Likewise for format 7, whose receipts may have sums. The previous release reads neither folder nor messages. */
+  /**
+   * Whether this node may create data of format 8, and send fields that the previous release does not know. That
+   * release then reads neither its folder nor its messages. Once true, it stays true.
+   */
   get hasLatestFormat(): boolean {
-    return this.identity?.format === LATEST_FORMAT.format;
+    return this.format === LATEST_FORMAT.format;
   }
 
   /**
@@ -152,12 +157,13 @@ export class DataFolder {
     if (this.hasLatestFormat) return;
     const own = state.members.find(({ number }) => number === this.number);
     if (own === undefined || own.protocol < PROTOCOL_VERSION || upgradeObstacle(state) !== undefined) return;
-    this.upgrade(membersBefore(state, LATEST_FORMAT_FROM.least).length === 0 ? LATEST_FORMAT : UPGRADED_FORMAT);
+    this.upgrade(membersBefore(state, LATEST_FORMAT_FROM.least).length === 0 ? LATEST_FORMAT : WRITABLE_FORMAT);
   }
 
   /** Call it before a message of an upgraded node is read. A folder without a cluster gets no data, and stays free. */
-  onUpgradedPeer(hasLatestFormat: boolean): void {
-    if (this.identity?.clusterId !== undefined) this.upgrade(hasLatestFormat ? LATEST_FORMAT : UPGRADED_FORMAT);
+  onUpgradedPeer(format: number): void {
+    if (this.identity?.clusterId === undefined || this.identity.format >= format) return;
+    for (const announced of ANNOUNCED_FORMATS) if (announced.format === format) this.upgrade(announced);
   }
 
   private upgrade(to: StoredFormat): void {

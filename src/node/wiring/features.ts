@@ -27,7 +27,6 @@ export function createFeatures(
     ...deps,
     logger: common.logger,
     checksum32: ports.checksum32,
-    folder: membership.folder,
     onFatal: ports.onFatal,
     collectionsOn: collections.valuesOn,
     versions,

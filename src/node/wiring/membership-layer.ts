@@ -46,6 +46,7 @@ export function createMembershipLayer(config: ClusterConfig, self: NodeId, ports
     confirmView,
     servingState,
     properties: membership.properties,
+    folder: membership.folder,
     detector,
     catchUp,
   };

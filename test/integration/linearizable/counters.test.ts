@@ -215,17 +215,9 @@ it.each([1, 2, 3, 4, 5])('hedges return distinct sums if the proposer is paused 
   expect(sums.sort((a, b) => a - b)).toEqual(upTo(20));
 });
 
-it('sums and keepttl begin with the upgrade of the last member', async () => {
-  const { cluster, write, failure } = await start('n5');
-  const formats = () => new Set(cluster.ids.map((id) => storedIdentity(cluster.store(id))?.format));
+it('sums and keepttl work beside the previous release', async () => {
+  const { cluster, write } = await start('n5');
   for (const number of upTo(2)) await write(ticket(number));
-  expect([await write(ticket(1)), formats()]).toEqual([['2'], new Set([6])]);
-  expect(await failure(addKeepingTtl())).toMatchObject({ code: 'conflict', message: expect.stringContaining('n5') });
-  await cluster.stop('n5');
-  cluster.versions.delete('n5');
-  await cluster.start(['n5']);
-  await cluster.until(() => !formats().has(6), 'format 7');
-  await write(ticket(3));
-  await write(addKeepingTtl());
-  expect([await write(ticket(1)), await write(ticket(3))]).toEqual([['4'], ['3']]);
+  expect([await write(addKeepingTtl()), await write(ticket(1))]).toEqual([['3'], ['1']]);
+  expect(new Set(cluster.ids.map((id) => storedIdentity(cluster.store(id))?.format))).toEqual(new Set([7]));
 });

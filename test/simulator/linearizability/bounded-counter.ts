@@ -4,8 +4,8 @@ export type CounterInput =
   | { readonly kind: 'read' }
   | { readonly kind: 'increment'; readonly by: number; readonly min: number; readonly max: number };
 
-/** A number is the value that a read has found, or at which an increment was refused. `applied`: the sum is unknown. */
-export type CounterOutput = number | 'applied' | { readonly sum: number };
+/** A number is the value that a read has found, or at which an increment was refused. */
+export type CounterOutput = number | { readonly sum: number };
 
 /** A counter of a linearizable bucket, as its clients see it. */
 export const boundedCounter: Model<number, CounterInput, CounterOutput> = {
@@ -14,7 +14,7 @@ export const boundedCounter: Model<number, CounterInput, CounterOutput> = {
     const sum = input.kind === 'read' ? count : count + input.by;
     const isApplied = input.kind === 'increment' && sum >= input.min && sum <= input.max;
     if (typeof output === 'object') return isApplied && output.sum === sum ? sum : undefined;
-    if (output !== undefined && output !== (isApplied ? 'applied' : count)) return undefined;
+    if (output !== undefined && (isApplied || output !== count)) return undefined;
     return isApplied ? sum : count;
   },
   onlyReads: ({ returned }) => typeof returned?.output === 'number',

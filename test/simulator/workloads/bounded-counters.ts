@@ -55,8 +55,6 @@ interface Sent extends Omit<CounterOperation, 'returned'> {
   returned: CounterOperation['returned'];
   /** The attempts that may have been applied, or may still be. */
   inDoubt: number;
-  /** An attempt went to a node before folder format 7, so the receipt may have no sum. */
-  mayLackSum: boolean;
 }
 
 /** The clients of counters in a linearizable bucket. `checkLinearizableKeys` judges their history. */
@@ -95,23 +93,17 @@ export class BoundedCounters {
     const machine = simulation.machine(node);
     if (machine.node?.membership.view === undefined) return;
     const calledAt = this.moment++;
-    const saw = (current: SiblingView | undefined, since = calledAt): void => {
-      this.note(key, { kind: 'read' }, since).returned = { at: this.moment++, output: countOf(current) };
+    const saw = (current: SiblingView | undefined): void => {
+      this.note(key, { kind: 'read' }, calledAt).returned = { at: this.moment++, output: countOf(current) };
     };
     const idempotencyKey = nodes.length > 1 ? `i${sent.process}` : undefined;
     const change = { ...incrementBy(by, { min: 0, max }), keepsTtl: ttlMs !== undefined };
-    const { folder } = machine.node.membership;
-    sent.mayLackSum ||= !folder.hasLatestFormat;
     sent.inDoubt++;
     sendAlone(machine, { bucket, key, change, ttlMs, idempotencyKey, context: undefined, returnValue: true }, timeoutMs)
       .then(
         (result) => {
           const shown = result.siblings?.[0];
-          if (sent.mayLackSum) {
-            sent.returned ??= { at: this.moment++, output: 'applied' };
-            // If the format was raised meanwhile, this is the current value, or the sum that an earlier attempt left.
-            saw(shown, folder.hasLatestFormat ? sent.calledAt : calledAt);
-          } else this.onSum(sent, shown);
+          this.onSum(sent, shown);
           if (change.keepsTtl) this.onKeptExpiry(key, shown?.expiresMs);
           this.onAcknowledged(key, result);
           simulation.tally.note('an increment was agreed on');
@@ -161,7 +153,6 @@ export class BoundedCounters {
       calledAt,
       returned: undefined,
       inDoubt: 0,
-      mayLackSum: false,
     };
     this.sent.push(sent);
     return sent;

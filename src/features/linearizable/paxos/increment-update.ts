@@ -19,8 +19,6 @@ const NO_REPLY = new Uint8Array(0);
 export interface IncrementSettings {
   readonly checksum32: (bytes: Uint8Array) => number;
   readonly valueBytesMax: number;
-  /** Whether the format of the data folder allows a sum in a receipt (rule upgrade-before-data). */
-  readonly storesSum: boolean;
 }
 
 /** Adds to a counter. It changes nothing if the key holds something else, or the sum is out of bounds or too long. */
@@ -55,11 +53,11 @@ export class IncrementUpdate implements Update {
     const unchanged = { change: undefined, lifeMs: undefined, reply: NO_REPLY, shortReply: this.digest };
     const count = countIn(before);
     if (count === undefined || this.violationAt(count) !== undefined) return unchanged;
-    const value = Buffer.from(String(count + this.by));
+    const sum = count + this.by;
+    const value = Buffer.from(String(sum));
     if (value.length > Math.max(this.settings.valueBytesMax, before?.value.length ?? 0)) return unchanged;
     const { contentType = COUNTER_TYPE, meta = [] } = before ?? {};
     const lifeMs = this.keepsTtl && before !== undefined ? (before.expiresMs ?? UNLIMITED) : undefined;
-    const sum = this.settings.storesSum ? count + this.by : undefined;
     return { ...unchanged, lifeMs, sum, change: { kind: 'put', value, contentType, meta } };
   }
 

@@ -2,42 +2,28 @@
 
 import { StoreError } from '../../../contracts/errors.ts';
 import type { SiblingView } from '../../../coordinator/api.ts';
-import { type CoordinatorDeps, requireView } from '../../../coordinator/coordinator-deps.ts';
+import type { CoordinatorDeps } from '../../../coordinator/coordinator-deps.ts';
 import { sameDot } from '../../../core/causality/dot.ts';
-import { membersBefore } from '../../../core/cluster/member-status.ts';
 import { type ObjectKey, objectKey } from '../../../core/ids.ts';
 import type { Operate } from '../../../core/key-change.ts';
-import type { DataFolder } from '../../../membership/joining/data-folder.ts';
-import { LATEST_FORMAT_FROM } from '../../../rpc/protocol.ts';
 import { COUNTER_TYPE, countIn, type IncrementSettings, IncrementUpdate } from '../paxos/increment-update.ts';
 import { OutOfBounds } from './precondition-failed.ts';
 
 const REFUSED = { outcome: 'not_applied', retryable: false } as const;
 
-export interface CounterDeps extends CoordinatorDeps, Pick<IncrementSettings, 'checksum32'> {
-  readonly folder: Pick<DataFolder, 'hasLatestFormat'>;
-}
+export interface CounterDeps extends CoordinatorDeps, Pick<IncrementSettings, 'checksum32'> {}
 
-export const incrementSettings = (
-  { checksum32, replicas, folder }: CounterDeps,
-  key: ObjectKey,
-): IncrementSettings => ({
+export const incrementSettings = ({ checksum32, replicas }: CounterDeps, key: ObjectKey): IncrementSettings => ({
   checksum32,
   valueBytesMax: replicas.capacity.valueBytesOf(key),
-  storesSum: folder.hasLatestFormat,
 });
 
-/** Errors: wrong-type, for a set or map; conflict, while a member may run a release that would ignore `keepttl`. */
+/** Errors: wrong-type, for a set or map. */
 export function incrementOf(deps: CounterDeps, bucket: string, key: string, change: Operate): IncrementUpdate {
   const { operation, bounds, keepsTtl } = change;
   const [step] = operation.steps;
   if (operation.type !== 'counter' || step?.kind !== 'increment')
     throw new StoreError('wrong-type', `${bucket} is linearizable: sets and maps need another bucket`, REFUSED);
-  if (keepsTtl === true && !deps.folder.hasLatestFormat) {
-    const older = membersBefore(requireView(deps).state, LATEST_FORMAT_FROM.least).join(', ');
-    const detail = `keepttl needs this release on every member: start ${older} with it first`;
-    throw new StoreError('conflict', detail, { ...REFUSED, field: 'keepttl' });
-  }
   const settings = incrementSettings(deps, objectKey(bucket, key));
   return new IncrementUpdate(settings, step.by, bounds?.min, bounds?.max, keepsTtl);
 }

@@ -57,7 +57,7 @@ export interface CollectionValues extends Pick<ProposalStorage, 'pagesOf'> {
   canTouch(value: CurrentValue, pages: PageSource | undefined): boolean;
 }
 
-export interface LinearizableDeps extends ProposerDeps, Pick<CounterDeps, 'checksum32' | 'folder'> {
+export interface LinearizableDeps extends ProposerDeps, Pick<CounterDeps, 'checksum32'> {
   readonly newIdempotencyKey: () => string;
   /** The node's size limit of one value. */
   readonly valueBytes: number;
