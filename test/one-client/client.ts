@@ -3,7 +3,7 @@ import type { Machine } from '../simulator/world/machine.ts';
 import type { TestResponse } from '../support/http-server.ts';
 import { type Cluster, type HttpRequest, PATIENCE_MS } from './cluster.ts';
 import type { History } from './history.ts';
-import { type Expiry, hullOf, type Period, Reference } from './reference.ts';
+import { type Attempt, type Expiry, hullOf, type Period, Reference } from './reference.ts';
 import { type Address, isLarge, type Properties, pathOf, propertiesRequest, type WriteRequest } from './requests.ts';
 import {
   describeResponse,
@@ -29,6 +29,8 @@ export class Bucket {
   }
 }
 
+export const isLinearizable = ({ properties }: Bucket): boolean => properties.conflict === 'linearizable';
+
 export class Key {
   readonly reference = new Reference();
   /** When the latest write ended. */
@@ -48,6 +50,28 @@ export interface ListingQuery extends KeyBounds {
   readonly values?: boolean;
   readonly reverse?: boolean;
   readonly limit?: number;
+}
+
+/** The way of an attempt that meets a fault. */
+export interface Route {
+  /** How long the request can be held before its node begins it. */
+  readonly delayMsMax: number;
+  /** Undefined if the client gives up. */
+  send(node: Machine, request: HttpRequest): Promise<TestResponse | undefined>;
+}
+
+interface AttemptOptions {
+  /** An earlier attempt may have been applied, of which the reference does not know yet. */
+  readonly isRetry?: boolean;
+  readonly route?: Route | undefined;
+}
+
+interface AttemptResult {
+  /** Undefined if nothing was applied. */
+  readonly attempt: Attempt | undefined;
+  readonly isAcknowledged: boolean;
+  /** The cluster has not served the request. */
+  readonly hasFailed: boolean;
 }
 
 /** A response that one map in memory could not have given. */
@@ -99,6 +123,19 @@ export class Client {
 
   /** `headers`: those that differ between the attempts at a write. Returns whether the write was acknowledged. */
   async write(node: Machine, key: Key, write: WriteRequest, headers: readonly string[]): Promise<boolean> {
+    const { attempt, isAcknowledged } = await this.attempt(node, key, write, headers);
+    if (attempt !== undefined) key.reference.apply(write, attempt);
+    return isAcknowledged;
+  }
+
+  /** Sends a write and checks its response. The caller applies the result to the reference. */
+  async attempt(
+    node: Machine,
+    key: Key,
+    write: WriteRequest,
+    headers: readonly string[],
+    { isRetry = false, route }: AttemptOptions = {},
+  ): Promise<AttemptResult> {
     const { reference, bucket, subject } = key;
     const { method, body = '', needsKey } = write;
     const isTooLarge = bucket.possible.map(({ valueBytes = body.length }) => body.length > valueBytes);
@@ -107,29 +144,30 @@ export class Client {
     // Timestamps have milliseconds: under `lww`, two writes within one have no order.
     if (key.writtenMs === this.nowMs) await this.cluster.pass(1);
     const request = { ...write, headers: [...(write.headers ?? []), ...headers] };
-    const response = await this.send(node, subject, request, statuses);
+    const response = await this.send(node, subject, request, statuses, route);
     const { period } = this;
     const { sentMs, doneMs } = period;
     key.writtenMs = doneMs;
     const outcome = outcomeOf(response);
     const isAcknowledged = response?.status === 204;
+    const hasFailed = response === undefined || isFailure(response);
     if (response?.status === unmet && reference.isApplied(write))
       throw new WrongResult(subject, 'a retry has another result than its first attempt');
-    if (response !== undefined && !reference.mayBeApplied(write)) {
+    if (response !== undefined && !isRetry && !reference.mayBeApplied(write)) {
       // A write that adds no data is accepted at any limit (docs/configuration.md).
       const mayFit = isTooLarge.includes(false) || reference.mayHold(isLarge, period);
       if (isAcknowledged && !mayFit) throw new WrongResult(subject, 'a value exceeds valueBytes');
       if (needsKey !== undefined && (isAcknowledged || response.status === unmet) && !hasFallbacks(response))
         reject(key, reference.checkPresence(isAcknowledged === needsKey, period));
     }
-    if (outcome === 'not applied') return false;
-    const expiry = expiryOf(write, bucket, sentMs, outcome === 'unknown' ? sentMs + PATIENCE_MS : doneMs);
-    reference.apply(write, {
+    if (outcome === 'not applied') return { attempt: undefined, isAcknowledged, hasFailed };
+    const latestMs = outcome === 'unknown' ? sentMs + (route?.delayMsMax ?? 0) + PATIENCE_MS : doneMs;
+    const attempt = {
       outcome: outcome === 'exact' && write.readsOne ? 'read one owner' : outcome,
-      expiry,
+      expiry: expiryOf(write, bucket, sentMs, latestMs),
       period,
-    });
-    return isAcknowledged;
+    } as const;
+    return { attempt, isAcknowledged, hasFailed };
   }
 
   /** Follows the cursors. Each page must have exactly the keys of the range that it covers. */
@@ -188,10 +226,10 @@ export class Client {
     reject(key, key.reference.check(items, expiry, this.period, hasConverged));
   }
 
-  private async send(node: Machine, subject: string, request: HttpRequest, statuses: readonly number[]) {
+  private async send(node: Machine, subject: string, request: HttpRequest, statuses: readonly number[], route?: Route) {
     const { method, target, headers = [], body = '' } = request;
     const [sentMs, atMs] = [this.nowMs, this.cluster.world.nowMs];
-    const response: TestResponse | undefined = await this.cluster.send(node, request);
+    const response = await (route ?? this.cluster).send(node, request);
     const named = headers.filter((line) => !line.startsWith('Content-Type')).map((line) => `[${line.slice(0, 28)}]`);
     const words = [`${node.id}:`, method, target, body.trimEnd(), ...named].filter(Boolean);
     this.history.add(subject, `${words.join(' ')} -> ${describeResponse(response)}`, atMs);

@@ -1,6 +1,7 @@
 import { Duplex } from 'node:stream';
 import { setImmediate as nextTick } from 'node:timers/promises';
 import { Registry } from 'prom-client';
+import type { ObjectKey } from '../../src/core/ids.ts';
 import { DEFAULT_HTTP_LIMITS } from '../../src/http/http-limits.ts';
 import { createHttpServer, type HttpServer } from '../../src/http/server.ts';
 import type { Node } from '../../src/node/node.ts';
@@ -18,6 +19,14 @@ export interface HttpRequest {
   readonly body?: string;
 }
 
+/** Carries one request. */
+export interface Connection {
+  deliver(request: HttpRequest): Promise<void>;
+  /** Undefined if the connection breaks, or if no response comes in time. */
+  response(withinMs: number): Promise<TestResponse | undefined>;
+  close(): void;
+}
+
 /** A client waits a little longer than the default `timeout` of a request. */
 export const PATIENCE_MS = 2500;
 
@@ -29,6 +38,8 @@ export class Cluster {
   readonly world: World;
   readonly network: SimulatedNetwork;
   readonly machines: readonly Machine[];
+  /** Called when a node stores a write under a new dot, before any other node can have received it. */
+  onStore: ((machine: Machine, key: ObjectKey) => void) | undefined;
   private readonly servers = new WeakMap<Node, HttpServer>();
 
   /** `log` gets the nodes' log lines. */
@@ -40,18 +51,19 @@ export class Cluster {
     const config = configOf({ ...shape, durability: 'flush', clocks: [] });
     this.world = world;
     this.network = network;
-    this.machines = config.nodes.map(
-      ({ id }, index) =>
-        new Machine({
-          ...{ world, network, config, hashes, id, index, clock: EXACT_CLOCK },
-          ...{ startsAsPrevious: false, remembersWrites: true },
-          observer: {
-            ...{ minted: ignore, stored: ignore, unreadable: ignore, noted: ignore, died: ignore },
-            log: (node, level, message, fields) => log(`${node} ${level}: ${message} ${JSON.stringify(fields)}`),
-            serving: (_, keys) => keys,
-          },
-        }),
-    );
+    this.machines = config.nodes.map(({ id }, index) => {
+      const machine: Machine = new Machine({
+        ...{ world, network, config, hashes, id, index, clock: EXACT_CLOCK },
+        ...{ startsAsPrevious: false, remembersWrites: true },
+        observer: {
+          ...{ stored: ignore, unreadable: ignore, noted: ignore, died: ignore },
+          minted: ({ key }) => this.onStore?.(machine, key),
+          log: (node, level, message, fields) => log(`${node} ${level}: ${message} ${JSON.stringify(fields)}`),
+          serving: (_, keys) => keys,
+        },
+      });
+      return machine;
+    });
   }
 
   /** The time on the client's clock, and on those of all nodes. */
@@ -66,9 +78,19 @@ export class Cluster {
   }
 
   /** Sends the request on a connection of its own. Undefined if that breaks, or if no response comes in time. */
-  async send(machine: Machine, { method, target, headers, body }: HttpRequest): Promise<TestResponse | undefined> {
+  async send(machine: Machine, request: HttpRequest): Promise<TestResponse | undefined> {
+    const connection = await this.connect(machine);
+    await connection?.deliver(request);
+    const response = await connection?.response(PATIENCE_MS);
+    connection?.close();
+    return response;
+  }
+
+  /** Undefined if the node is down or paused. */
+  async connect(machine: Machine): Promise<Connection | undefined> {
     const { node } = machine;
     if (node === undefined || machine.isPaused) return undefined;
+    const server = await this.serverOf(machine, node);
     const chunks: Buffer[] = [];
     const socket = new Duplex({
       read: ignore,
@@ -77,16 +99,21 @@ export class Cluster {
         done();
       },
     });
-    // The server uses only the methods that a socket shares with other streams.
-    (await this.serverOf(machine, node)).take(socket as Parameters<HttpServer['take']>[0]);
-    socket.push(requestBytes(method, target, headers, body));
-    // The server begins a request in the tick after it has read it. No virtual time may pass meanwhile.
-    await nextTick();
-    await nextTick();
-    await this.pass(PATIENCE_MS, () => socket.writableEnded || machine.node !== node);
-    const [response] = socket.writableEnded ? parseResponses(Buffer.concat(chunks)) : [];
-    socket.destroy();
-    return response;
+    return {
+      async deliver({ method, target, headers, body }) {
+        // The server uses only the methods that a socket shares with other streams.
+        server.take(socket as Parameters<HttpServer['take']>[0]);
+        socket.push(requestBytes(method, target, headers, body));
+        // The server begins a request in the tick after it has read it. No virtual time may pass meanwhile.
+        await nextTick();
+        await nextTick();
+      },
+      response: async (withinMs) => {
+        await this.pass(withinMs, () => socket.writableEnded || machine.node !== node);
+        return socket.writableEnded ? parseResponses(Buffer.concat(chunks))[0] : undefined;
+      },
+      close: () => void socket.destroy(),
+    };
   }
 
   private async serverOf(machine: Machine, node: Node): Promise<HttpServer> {

@@ -40,6 +40,19 @@ export interface Attempt {
   readonly period: Period;
 }
 
+/**
+ * What an abandoned attempt may do after its retry was acknowledged (docs/retries.md). A removed counter may always
+ * return as 0.
+ */
+export interface Leftovers {
+  /** The write is to a set or map, whose element can return if the attempts have replaced different entries. */
+  readonly hasElements: boolean;
+  /** The write increments a plain counter without any `ttl`, and the attempt may begin late. */
+  readonly mayRemoveExpiry: boolean;
+}
+
+const NO_CHANGE: Write = { removes: () => false, adds: [] };
+
 /** Nothing is judged this close to an expiry. */
 export const MARGIN_MS = 1000;
 export const NEVER: Expiry = { fromMs: Number.POSITIVE_INFINITY, toMs: Number.POSITIVE_INFINITY };
@@ -63,10 +76,38 @@ export class Reference {
   private readonly inDoubt = new Map<Write, boolean>();
   /** Attempts with an unknown outcome, which may take effect after later writes. */
   private pending: (readonly [Write, Attempt])[] = [];
+  /** The writes since the replicas have converged. */
+  private recent: Write[] = [];
+  /** The items on which they have converged. */
+  private converged: readonly Item[] = [];
+
+  /**
+   * Applies a write whose retry was exact, and has followed its earlier attempts directly. The write takes effect once,
+   * within `attempt.period`, whenever those attempts appear. `leftovers` is what they may still do.
+   */
+  applyRetried(write: Write, attempt: Attempt, leftovers: Leftovers): void {
+    const { expiry = NEVER, period } = attempt;
+    const mayReturn = write.adds.flatMap((item) => {
+      if (typeof item.value === 'number') return [{ ...item, value: 0 }];
+      return leftovers.hasElements && this.mayDiffer(write, item) ? [item] : [];
+    });
+    this.apply(write, attempt);
+    const doubt = { write: undefined, stored: STORED.perhaps, removed: 'perhaps', expiry } as const;
+    this.entries.push(...mayReturn.map((item) => ({ ...item, ...doubt })));
+    if (leftovers.mayRemoveExpiry) this.pending.push([NO_CHANGE, { outcome: 'unknown', expiry: NEVER, period }]);
+  }
+
+  /** Whether two owners may hold different entries in the place of the item that the write adds. */
+  private mayDiffer(write: Write, item: Item): boolean {
+    const isReplaced = (other: Item): boolean => isPartOf(other, item) || write.removes(other);
+    const converged = this.converged.filter(isReplaced);
+    return this.recent.some(({ adds, removes }) => adds.some(isReplaced) || converged.some(removes));
+  }
 
   apply(write: Write, attempt: Attempt): void {
     const { outcome, expiry, period } = attempt;
     if (this.applied.has(write) && outcome === 'exact') return;
+    this.recent.push(write);
     const isRetry = this.mayBeApplied(write);
     // An item that no majority has may arrive after this write, and then shares its expiry.
     this.entries = this.entries.filter((entry) => entry.stored < STORED.majority || !isExpired(entry, period));
@@ -148,6 +189,8 @@ export class Reference {
     for (const [write, isAcknowledged] of this.inDoubt) if (isAcknowledged) this.applied.add(write);
     this.inDoubt.clear();
     this.pending = [];
+    this.recent = [];
+    this.converged = shown;
   }
 
   /** Applies a write to the earlier items. Only an exact write is sure to have seen those that a majority has. */

@@ -11,7 +11,10 @@ import { Client, type Key, WrongResult } from './client.ts';
 import { Cluster } from './cluster.ts';
 import { drawFault, drawLatencies, slowDown } from './faults.ts';
 import { CLUSTER, History, LOGS } from './history.ts';
+import { NodeClientCalls } from './node-client-calls.ts';
 import { propertiesRequest } from './requests.ts';
+import { drawStall } from './stalls.ts';
+import { Story } from './story.ts';
 import { Workload } from './workload.ts';
 
 export interface SeedResult {
@@ -23,7 +26,8 @@ export interface SeedResult {
   readonly trace: readonly string[];
 }
 
-const FAULTS = 3;
+const FAULTS = 2;
+const ABANDONED_ATTEMPTS = 4;
 /** A healthy cluster does within this time whatever the run waits for. */
 const WAIT_MS_MAX = 60_000;
 const POLL_MS = 200;
@@ -53,6 +57,7 @@ class Run {
   private readonly workload: Workload;
   /** The nodes of the latest fault, which get most requests. */
   private behind: readonly Machine[] = [];
+  private calls = 0;
 
   constructor(seed: number) {
     this.dice = new Dice(seed);
@@ -72,6 +77,7 @@ class Run {
       else await this.workThroughFault();
     }
     await this.converge();
+    for (let count = 0; count < ABANDONED_ATTEMPTS; count++) await this.abandonAttempt();
   }
 
   private async start(): Promise<void> {
@@ -116,6 +122,28 @@ class Run {
     await this.untilReady(behind, POLL_MS);
   }
 
+  /** The client gives up on an attempt, retries elsewhere and goes on. Then the attempt appears. */
+  private async abandonAttempt(): Promise<void> {
+    const { dice, cluster, workload } = this;
+    const key = dice.chance(0.6) ? workload.addKey() : dice.pick(workload.keys);
+    const owners = await this.ownersOf(key);
+    const stall = drawStall(dice, cluster, key, (text) => this.note(text));
+    const keepsNode = dice.chance(0.6);
+    let node: Machine | undefined;
+    const nextNode = (): Machine => {
+      if (node === undefined || !keepsNode || stall.affects(node))
+        node = dice.pick(cluster.machines.filter((machine) => !stall.affects(machine)));
+      return node;
+    };
+    const calls = new NodeClientCalls(this.client, key, nextNode, () => `c${++this.calls}`);
+    const story = new Story(dice, cluster, calls, stall);
+    await story.prepare();
+    if (dice.chance(0.8)) await this.converge([key]);
+    await story.tell(dice.pick(dice.chance(0.8) ? owners : cluster.machines));
+    await this.untilReady(cluster.machines, POLL_MS);
+    await this.converge([key]);
+  }
+
   private async duringFault(work: () => Promise<void>): Promise<void> {
     const { dice, cluster } = this;
     const fault = drawFault(dice, cluster, await this.ownersOf(dice.pick(this.workload.keys)));
@@ -141,7 +169,7 @@ class Run {
   }
 
   /** The replicas have converged once no node keeps a hint, and all owners of each key have been read. */
-  private async converge(): Promise<void> {
+  private async converge(keys: readonly Key[] = this.workload.keys): Promise<void> {
     const { cluster, client } = this;
     for (const machine of [...cluster.machines, ...cluster.machines])
       await this.until(`the hints of ${machine.id}`, async () => {
@@ -149,7 +177,7 @@ class Run {
         return response?.status === 200 && (response.json() as { targets: unknown[] }).targets.length === 0;
       });
     this.behind = [];
-    for (const key of this.workload.keys)
+    for (const key of keys)
       await this.until(`the owners of ${key.subject}`, () => client.converge(this.nextNode(), key));
   }
 

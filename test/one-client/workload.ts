@@ -2,7 +2,7 @@ import { hasPartitionKeys } from '../../src/core/bucket-name.ts';
 import { firstSegmentOf } from '../simulator/planning/key-names.ts';
 import type { Dice } from '../simulator/world/chance.ts';
 import type { Machine } from '../simulator/world/machine.ts';
-import { Bucket, type Client, Key, type ListingQuery } from './client.ts';
+import { Bucket, type Client, isLinearizable, Key, type ListingQuery } from './client.ts';
 import { drawProperties, drawWrite, type KeyType, type Mix, type WriteRequest, withReadOfOne } from './requests.ts';
 
 /** A key remembers "the last 8 other writes" (docs/retries.md). CRDTs and linearizable keys remember 10 minutes. */
@@ -48,14 +48,7 @@ export class Workload {
       (conflict, at) => new Bucket(`b${at}${suffix}`, { conflict, ...(isStrict && { sloppy: false }) }),
     );
     const kinds = dice.chance(0.5) ? all : [dice.pick(all)];
-    for (let count = dice.pick([1, 2, 5, 9]); count > 0; count--) {
-      const bucket = dice.pick(kinds);
-      const type = isLinearizable(bucket) ? 'value' : dice.pick(TYPES);
-      const prefix = suffix && layout.pick(KEY_PREFIXES);
-      const key = new Key(bucket, { bucket: bucket.name, name: `${prefix}k${count}-${dice.whole(0, 99)}`, type });
-      bucket.keys.push(key);
-      this.keys.push(key);
-    }
+    for (let count = dice.pick([1, 2, 5, 9]); count > 0; count--) this.newKey(dice.pick(kinds), `k${count}`);
     this.buckets = all.filter(({ keys }) => keys.length > 0);
     this.mix = { deletes: dice.pick([0.1, 0.2, 0.4]), expiries: dice.pick([0, 0.3, 0.7]) };
     this.keyedShare = dice.pick([0, 0.4, 0.9]);
@@ -86,6 +79,23 @@ export class Workload {
   async writeAll(node?: Machine): Promise<void> {
     for (const key of this.keys) await this.write(key, undefined, node);
     for (const key of this.keys) await this.client.read(this.nextNode(), key);
+  }
+
+  /** A key of any type that has not been written yet. */
+  addKey(): Key {
+    const { dice } = this;
+    const ordinary = this.buckets.filter((bucket) => !isLinearizable(bucket));
+    const bucket = dice.pick(ordinary.length > 0 ? ordinary : this.buckets);
+    return this.newKey(bucket, `new${this.keys.length}`);
+  }
+
+  private newKey(bucket: Bucket, name: string): Key {
+    const type = isLinearizable(bucket) ? 'value' : this.dice.pick(TYPES);
+    const prefix = hasPartitionKeys(bucket.name) ? this.layout.pick(KEY_PREFIXES) : '';
+    const key = new Key(bucket, { bucket: bucket.name, name: `${prefix}${name}-${this.dice.whole(0, 99)}`, type });
+    bucket.keys.push(key);
+    this.keys.push(key);
+    return key;
   }
 
   async retryAll(): Promise<void> {
@@ -145,5 +155,3 @@ export class Workload {
     return this.client.write(node, key, write, headers);
   }
 }
-
-const isLinearizable = ({ properties }: Bucket): boolean => properties.conflict === 'linearizable';
