@@ -106,6 +106,18 @@ describe.each(releasedData())('data folders of %s', (_, file) => {
     }
   });
 
+  it('have counters that count on', async () => {
+    const increment = { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: '{"increment":1}' };
+    for (const { path } of facts.reads.filter(
+      (one) => one.path.startsWith('/v1/types/counter/') && one.status === 200,
+    )) {
+      const before = Number(String((await send(cluster.httpPort('n1'), `${path}?r=all`)).body));
+      const { status } = await send(cluster.httpPort('n2'), path, increment);
+      const after = Number(String((await send(cluster.httpPort('n3'), `${path}?r=all`)).body));
+      expect([path, status, after]).toEqual([path, 204, before + 1]);
+    }
+  });
+
   it('answer Redis commands', async () => {
     const client = createClient({ url: `redis://127.0.0.1:${cluster.httpPort('n2')}`, RESP: 2 }).on('error', () => {});
     if (facts.commands.length > 0) await client.connect();

@@ -1,12 +1,21 @@
+import { execFileSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { eventually } from '../../support/eventually.ts';
-import { releasedProgram } from '../../support/releases.ts';
+import { releasedData, releasedProgram } from '../../support/releases.ts';
 import { headerOf, jsonOf, type Sent, send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
 const released = await releasedProgram();
 const JSON_TYPE = { 'Content-Type': 'application/json' };
 const BUCKETS = { plain: {}, named: {}, 'chat~room': {}, last: { conflict: 'lww' }, locks: { conflict: 'refuse' } };
+
+/** The sum that an increment with this name returns. */
+async function draw(cluster: RealCluster, id: string, name: string, key = 'locks/tickets'): Promise<number> {
+  const sent = { method: 'POST', headers: { ...JSON_TYPE, 'Idempotency-Key': name }, body: '{"increment":1}' };
+  const { status, body } = await send(cluster.httpPort(id), `/v1/types/counter/${key}?returnvalue=true`, sent);
+  expect(status, String(body)).toBe(200);
+  return Number(String(body));
+}
 
 describe('a node that returns to the release before', () => {
   let cluster: RealCluster;
@@ -102,28 +111,21 @@ describe('a node that returns to the release before', () => {
     await expect.poll(() => contents('n1'), { timeout: 60_000 }).toEqual(before);
   });
 
-  it('cannot do so after the last upgrade, from which on increments keep their sums', async () => {
-    const draw = async (id: string, name: string) => {
-      const sent = { method: 'POST', headers: { ...JSON_TYPE, 'Idempotency-Key': name }, body: '{"increment":1}' };
-      return Number(String((await ask(id, 'types/counter/locks/tickets?returnvalue=true', sent)).body));
-    };
-    const keepTtl = async (id: string) => {
-      const sent = { method: 'POST', headers: JSON_TYPE, body: '{"increment":1}' };
-      return (await send(cluster.httpPort(id), '/v1/types/counter/locks/window?keepttl=true', sent)).status;
-    };
+  it('cannot do so after the last upgrade, and increments keep their sums throughout', async () => {
     await restart('n1');
-    expect([await draw('n3', 'a'), await draw('n1', 'b'), await draw('n2', 'a')]).toEqual([1, 2, 2]);
-    expect([await keepTtl('n1'), await keepTtl('n3')]).toEqual([409, 400]);
+    expect([await draw(cluster, 'n3', 'a'), await draw(cluster, 'n1', 'b'), await draw(cluster, 'n2', 'a')]).toEqual([
+      1, 2, 1,
+    ]);
     await restart('n3');
     await write('new');
-    expect([await draw('n1', 'c'), await draw('n2', 'd'), await keepTtl('n1')]).toEqual([3, 4, 204]);
+    expect([await draw(cluster, 'n1', 'c'), await draw(cluster, 'n2', 'd')]).toEqual([3, 4]);
     const before = await contents('n1');
     await cluster.kill(['n1'], 'SIGTERM');
     const refused = await cluster.end(cluster.launch('n1', cluster.file, released));
-    expect(refused).toMatchObject({ code: 2, stderr: expect.stringContaining('format 7: install release 0.10.0') });
+    expect(refused).toMatchObject({ code: 2, stderr: expect.stringContaining('format 8: install release 0.11.0') });
     await cluster.start(['n1']);
     expect(await contents('n1')).toEqual(before);
-    expect([await draw('n1', 'c'), await draw('n1', 'a')]).toEqual([3, 4]);
+    expect([await draw(cluster, 'n1', 'c'), await draw(cluster, 'n1', 'a')]).toEqual([3, 1]);
   });
 
   it('is then rejected with an empty folder too', async () => {
@@ -132,6 +134,37 @@ describe('a node that returns to the release before', () => {
     cluster.launch('n1', cluster.file, released);
     const health = async () =>
       (await cluster.end(cluster.run(['status', '--url', cluster.url('n2')]))).stdout.toString();
-    await expect.poll(health, { timeout: 30_000 }).toContain('n1 runs a release before 0.10.0');
+    await expect.poll(health, { timeout: 30_000 }).toContain('n1 runs a release before 0.11.0');
+  });
+});
+
+describe('a cluster whose upgrade to the release before is unfinished', () => {
+  let cluster: RealCluster;
+  beforeAll(async () => {
+    cluster = await RealCluster.create({ name: 'rig', timeouts: { drainNotice: '0ms' } });
+    execFileSync('tar', ['-xzf', new Map(releasedData()).get('0.9.0') ?? '', '-C', cluster.folder]);
+    await cluster.start(['n1', 'n2'], released);
+  });
+  afterAll(() => cluster.remove());
+
+  it('lets a node with this release write only once that is finished, and lets it return', async () => {
+    // The archive has this linearizable bucket.
+    const drawn = async (...calls: readonly (readonly [id: string, name: string])[]) => {
+      const sums: number[] = [];
+      for (const [id, name] of calls) sums.push(await draw(cluster, id, name, 'stock~shop/s0/drawn'));
+      return sums;
+    };
+    // The folders have format 6, whose receipts have no sums.
+    expect(await drawn(['n1', 'a'], ['n2', 'b'], ['n1', 'a'])).toEqual([1, 2, 2]);
+    await cluster.kill(['n1'], 'SIGTERM');
+    const early = cluster.launch('n1');
+    await cluster.says(early, /coordinates no writes yet: n3 last ran a release before 0\.10\.0/);
+
+    await cluster.start(['n3'], released);
+    await cluster.says(early, /^ready n1 /m);
+    expect(await drawn(['n1', 'c'], ['n3', 'd'], ['n2', 'c'], ['n1', 'a'])).toEqual([3, 4, 3, 4]);
+    await cluster.kill(['n1'], 'SIGTERM');
+    await cluster.start(['n1'], released);
+    expect(await drawn(['n1', 'e'], ['n1', 'c'])).toEqual([5, 3]);
   });
 });
