@@ -1,4 +1,3 @@
-import { sharedMachines } from '../../../src/admin/health/shared-machines.ts';
 import type { Sequence } from '../../../src/contracts/ports.ts';
 import { formatDot, sameDot } from '../../../src/core/causality/dot.ts';
 import { floorIncarnation, hasDot } from '../../../src/core/causality/dot-set.ts';
@@ -325,11 +324,6 @@ export function checkPlacement(simulation: Simulation): void {
   ];
   // Moves are drawn, and copies that can be reached come before zones (rule keep-reachable-owners).
   const isMixed = plan.faults.some(({ kind }) => kind === 'move' || kind === 'fewer');
-  // A plan that could not know the machines must leave a warning for the operator.
-  const isWarned = ({ node }: Machine): boolean =>
-    node?.membership.view !== undefined && sharedMachines(node.membership.view) !== undefined;
-  const isExcused = simulation.faults.memberChanges.hasPlannedBlindly && simulation.members.every(isWarned);
-  const excuse = isExcused ? 'members changed during an upgrade' : undefined;
   for (const [partition, { owners }] of clusterState.ownership.entries()) {
     simulation.tally.judged('placement');
     const distinct = new Set(owners);
@@ -339,7 +333,7 @@ export function checkPlacement(simulation: Simulation): void {
       const all = new Set(Array.from(members.values(), groupOf)).size;
       const covered = new Set(owners.flatMap((owner) => members.get(owner) ?? []).map(groupOf)).size;
       if (covered !== Math.min(clusterState.n, all) && !isMixed)
-        simulation.violatedUnless(excuse, 'placement', `partition ${partition} is in ${covered} ${name} of ${all}`);
+        simulation.violated('placement', `partition ${partition} is in ${covered} ${name} of ${all}`);
     }
   }
   for (const { id, node } of machines) {

@@ -219,10 +219,6 @@ export const PRODUCT_FAULTS: readonly NamedRun[] = [
 export const FALSE_ALARMS: readonly NamedRun[] = [
   // Limits of the product, which the checkers must allow.
   {
-    name: 'A change of members during an upgrade may put two replicas on one machine, if the status warns of it.',
-    file: '597584765.json.gz',
-  },
-  {
     name: 'The next owners of a key need not show what one of two former owners returned to a read with r=1.',
     file: '977379995-pair.json.gz',
   },

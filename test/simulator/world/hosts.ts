@@ -48,8 +48,7 @@ export class Hosts {
   /** Rule owner-spread: the owners on other hosts are a majority. */
   private checkQuorums(lost: readonly Machine[]): void {
     const state = this.simulation.clusterState;
-    if (state === undefined || !isOwnershipStable(state) || this.simulation.faults.memberChanges.hasPlannedBlindly)
-      return;
+    if (state === undefined || !isOwnershipStable(state)) return;
     const without = new Set(lost.map(({ id }) => state.members.find((member) => member.id === id)?.number));
     for (const [partition, { owners }] of state.ownership.entries()) {
       const left = owners.filter((owner) => !without.has(owner)).length;

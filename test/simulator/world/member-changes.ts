@@ -22,11 +22,6 @@ export class MemberChanges {
   /** Lost nodes whose replacement has yet to be committed. */
   private replacing = 0;
   private lastAttemptMs = Number.NEGATIVE_INFINITY;
-  /**
-   * A change was planned before every member had specified its machine. Replicas may share one then (rule
-   * owner-spread).
-   */
-  hasPlannedBlindly = false;
 
   constructor(
     private readonly simulation: Simulation,
@@ -118,8 +113,6 @@ export class MemberChanges {
     await changes.stage(change, CHANGE_MS / 3);
     const { view } = membership;
     if (view === undefined) return;
-    if (this.simulation.plan.shape.hosts !== undefined)
-      this.hasPlannedBlindly ||= view.state.members.some(({ machine }) => machine === undefined);
     await changes.apply(view.epoch, CHANGE_MS / 3, true);
   }
 
