@@ -38,7 +38,7 @@ export class ConversionGate {
     if (isCompleted || atEnd.closers.get(bucket)?.includes(origin.member)) return command;
     // The proposal is replaced by one with the same origin that every release rejects: a plan for a past epoch. So the
     // proposer gets an error, and duplicates of its proposal get the same result (rule apply-commands-once).
-    // A command of its own would stop a node of 0.9.0 that reads the log, beside this release or after a downgrade.
+    // A command of its own would stop a node of the previous release, beside this one or after a downgrade.
     return { kind: 'apply', origin, epoch: epoch(1), ownership: [] };
   }
 

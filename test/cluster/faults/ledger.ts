@@ -29,7 +29,7 @@ export interface Write {
   readonly coordinator?: string;
   /** The owners that had it durably when the client was told, where the answer says so. */
   readonly heldBy?: readonly string[];
-  /** The nodes whose summaries fixed it. None in the protocol of the previous release. */
+  /** The nodes whose summaries fixed it. */
   readonly readFrom?: readonly string[];
   /** It went to several coordinators, so it may have other dots than the one that was told. */
   readonly isHedged?: boolean;

@@ -267,7 +267,7 @@ function describe(request: string, answer: unknown): string {
 
 interface Explained {
   readonly dot: string;
-  /** The previous release reads nothing. */
+  /** Absent if the write has read nothing. */
   readonly read?: WriteExplanation['read'];
   readonly coordinators: WriteExplanation['coordinators'];
   readonly replicas: readonly { readonly node: string; readonly fallback?: true; readonly durableMs?: number }[];
