@@ -13,7 +13,7 @@ import { BodyBudget } from '../serving/body-budget.ts';
 import { type AccessOptions, type Bearer, Guard } from '../serving/guard.ts';
 import type { WritePiece } from '../serving/piece-write.ts';
 import type { Service } from '../serving/service.ts';
-import { SocketBacklog, timeLeft } from '../serving/socket-backlog.ts';
+import { NEGLIGIBLE_WAIT_MS, SocketBacklog, timeLeft } from '../serving/socket-backlog.ts';
 import type { SupervisedProcess } from '../serving/supervised-process.ts';
 import { WriteThrottle } from './batch/write-throttle.ts';
 import { type OriginOptions, OriginPolicy } from './browser/origin-policy.ts';
@@ -52,9 +52,6 @@ export interface HttpOptions extends OriginOptions {
   /** Default: the node has no web UI. */
   readonly page?: UiFiles;
 }
-
-/** Shorter waits are normal processing time. */
-const NEGLIGIBLE_WAIT_MS = 100;
 
 /** The state that all requests of a node's HTTP server share. */
 export class HttpContext implements Service {

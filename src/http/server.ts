@@ -1,6 +1,7 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { cannotListen, StoreError } from '../contracts/errors.ts';
 import { httpUrl } from '../core/text/http-url.ts';
+import { LISTEN_BACKLOG, ListenQueue } from '../serving/listen-queue.ts';
 import type { OtherProtocol, Service } from '../serving/service.ts';
 import { createApp } from './app.ts';
 import { AcceptQueue } from './connections/accept-queue.ts';
@@ -27,7 +28,6 @@ const DRAIN_CHECK_MS = 20;
 
 /** The HTTP server of one node. Clients over the limit on connections get an error response, and are disconnected. */
 export class HttpServer {
-  /** Accepts connections for the server, and passes on the decrypted ones. */
   private readonly tlsPort: TlsPort | undefined;
   private readonly port: Server;
   private readonly acceptQueue: AcceptQueue;
@@ -49,17 +49,13 @@ export class HttpServer {
     private readonly other?: OtherProtocol,
   ) {
     this.nodeServer = createNodeServer(this.connections, PARSED_HEAD_BYTES_MAX);
-    const { limits, logger } = http.options;
-    const connect = (socket: Socket): void => this.connect(socket);
-    this.tlsPort = tls && new TlsPort(tls, limits, logger, connect, other);
+    const { limits, logger, clock, pause } = http.options;
+    this.tlsPort = tls && new TlsPort(tls, limits, logger, http.backlog, (socket) => this.connect(socket), other);
     // A client may half-close after its last request and still read the response.
-    this.port = this.tlsPort?.server ?? createServer({ allowHalfOpen: true, noDelay: true }, connect);
-    this.acceptQueue = new AcceptQueue(http.options.clock, http.admission);
-    this.port.on('connection', (socket) => {
-      this.acceptQueue.accepted();
-      this.sockets++;
-      socket.once('close', () => this.sockets--);
-    });
+    this.port = createServer({ allowHalfOpen: true, noDelay: true });
+    this.acceptQueue = new AcceptQueue(clock, http.admission);
+    const listenQueue = pause && new ListenQueue(this.port, pause);
+    this.port.on('connection', (socket) => this.open(socket, listenQueue?.accepted()));
     // There are too many clients to send each an error response: Node has closed the connection.
     this.port.on('drop', () => this.countRejected());
     this.limitOwnPort();
@@ -74,7 +70,7 @@ export class HttpServer {
         reject(cannotListen(httpUrl(host, port), 'http', cause));
       };
       this.port.once('error', onError);
-      this.port.listen(port, host, () => {
+      this.port.listen(port, host, LISTEN_BACKLOG, () => {
         this.port.off('error', onError);
         this.port.on('error', (error) => this.http.options.logger.error({ err: error }, 'the HTTP server failed'));
         this.startPolling();
@@ -92,8 +88,8 @@ export class HttpServer {
     return this.http.notReadyReason({ quorum: true }) === undefined;
   }
 
-  /** Serves a connection that was accepted elsewhere as if this server had accepted it. */
-  take(socket: Socket): void {
+  /** Serves a connection that was accepted elsewhere. `openedMs`: the earliest time of its opening. Default: now. */
+  take(socket: Socket, openedMs?: number): void {
     if (this.sockets >= this.socketsMax) {
       this.countRejected();
       return void socket.destroy();
@@ -104,7 +100,7 @@ export class HttpServer {
       this.adopted.delete(socket);
       this.limitOwnPort();
     });
-    this.port.emit('connection', socket);
+    this.open(socket, openedMs);
   }
 
   get isFull(): boolean {
@@ -157,6 +153,21 @@ export class HttpServer {
 
   close(): Promise<void> {
     return this.drain(0);
+  }
+
+  /** Every connection begins here, whoever accepted it and whatever its protocol. */
+  private open(socket: Socket, openedMs: number | undefined): void {
+    const { backlog, options } = this.http;
+    const nowMs = options.clock.monotonicMs();
+    backlog.opened(socket, openedMs ?? nowMs, nowMs);
+    this.acceptQueue.accepted();
+    this.sockets++;
+    socket.once('close', () => {
+      this.sockets--;
+      backlog.closed(socket);
+    });
+    if (this.tlsPort === undefined) this.connect(socket);
+    else this.tlsPort.take(socket);
   }
 
   /** Serves HTTP on the socket, unless its first bytes are of the other protocol. */

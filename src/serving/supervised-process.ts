@@ -4,8 +4,10 @@ import { AggregatorRegistry, type Registry } from 'prom-client';
 import type { ClusterView } from '../admin/api.ts';
 import type { ProcessGroup } from '../config/processes.ts';
 import { StoreError } from '../contracts/errors.ts';
+import type { Clock } from '../contracts/ports.ts';
 import { nodesNamed, processName } from '../core/cluster/processes.ts';
 import type { NodeId } from '../core/ids.ts';
+import { fromMachineTime, type MachineTime } from './machine-time.ts';
 
 export type ProcessMessage =
   /** Shows that the event loop runs. `hasStarted`: the node has opened its data folder, and listens. */
@@ -27,8 +29,11 @@ export type ProcessMessage =
   | { readonly kind: 'own-metrics'; readonly request: number; readonly metrics: Metrics };
 
 export type SupervisorMessage =
-  /** Carries the socket, unless the client has closed it meanwhile. */
-  | { readonly kind: 'connection'; readonly number: number }
+  /**
+   * Carries the socket, unless the client has closed it meanwhile. `opened`: the earliest time at which the client may
+   * have opened it. A duration would miss the message's own wait. A supervisor of 0.10.0 does not send it.
+   */
+  | { readonly kind: 'connection'; readonly number: number; readonly opened?: MachineTime }
   /** Whether any process of the machine passes `/readyz`, and whether any passes `/readyz?quorum=true`. */
   | { readonly kind: 'machine'; readonly isReady: boolean; readonly hasQuorum: boolean }
   /** Requests `own-metrics`. */
@@ -45,7 +50,8 @@ export interface MachineProcessDeps {
   readonly group: ProcessGroup;
   readonly metrics: Registry;
   readonly channel: Channel;
-  readonly serve: (socket: Socket) => void;
+  readonly clock: Clock;
+  readonly serve: (socket: Socket, openedMs: number | undefined) => void;
   readonly isReady: () => boolean;
   readonly hasQuorum: () => boolean;
   readonly isFull: () => boolean;
@@ -127,7 +133,7 @@ export class SupervisedProcess {
   private receive(message: SupervisorMessage, socket: Socket | undefined): void {
     switch (message.kind) {
       case 'connection':
-        return this.take(message.number, socket);
+        return this.take(message.number, message.opened, socket);
       case 'machine':
         this.machine = message;
         return;
@@ -139,7 +145,7 @@ export class SupervisedProcess {
     }
   }
 
-  private take(number: number, socket: Socket | undefined): void {
+  private take(number: number, opened: MachineTime | undefined, socket: Socket | undefined): void {
     // Nothing has been read from it, and the supervisor still has a handle to it.
     if (this.isClosed) return void socket?.destroy();
     // Sent before anything is read: the supervisor passes unconfirmed connections to another process.
@@ -149,7 +155,7 @@ export class SupervisedProcess {
     socket.once('close', () => this.open--);
     // As Node does for HTTP servers: clients may half-close the connection after the last request.
     socket.allowHalfOpen = true;
-    this.deps.serve(socket);
+    this.deps.serve(socket, opened && fromMachineTime(this.deps.clock, opened));
   }
 
   private async reportMetrics(request: number): Promise<void> {

@@ -3,7 +3,11 @@ import type { ChildProcess } from 'node:child_process';
 import { createServer, type Socket } from 'node:net';
 import { cannotListen } from '../../contracts/errors.ts';
 import { httpUrl } from '../../core/text/http-url.ts';
+import { PauseDetector } from '../../membership/failure-detection/heartbeats.ts';
+import { LISTEN_BACKLOG, ListenQueue } from '../../serving/listen-queue.ts';
+import { toMachineTime } from '../../serving/machine-time.ts';
 import type { Metrics, ProcessMessage, SupervisorMessage } from '../../serving/supervised-process.ts';
+import { systemClock } from '../../system/system-clock.ts';
 import { sayNonBlocking } from '../terminal.ts';
 import { type Candidate, chooseProcess } from './connection-choice.ts';
 import { HEARTBEAT_MS, type Liveness } from './hang-detector.ts';
@@ -22,16 +26,25 @@ interface AddressOptions {
   readonly failed: (error: Error) => void;
 }
 
+/** A connection keeps its date, however long it waits here and whichever process gets it (rule no-late-writes). */
+interface Accepted {
+  readonly socket: Socket;
+  /** The earliest time at which the client may have opened it. */
+  readonly openedMs: number;
+}
+
 export class SharedListener {
   /** `pauseOnConnect`: nothing is read here, so that the process which gets the connection receives all of it. */
-  private readonly server = createServer({ pauseOnConnect: true, allowHalfOpen: true, noDelay: true }, (socket) =>
-    this.handOver(socket),
-  );
+  private readonly server = createServer({ pauseOnConnect: true, allowHalfOpen: true, noDelay: true });
   private readonly processes = new Set<ServingProcess>();
 
   constructor(private readonly options: AddressOptions) {
     const { host, port, waitingMax, failed } = options;
     const url = httpUrl(host, port);
+    const pause = new PauseDetector(systemClock);
+    setInterval(() => pause.check(), HEARTBEAT_MS).unref();
+    const queue = new ListenQueue(this.server, pause);
+    this.server.on('connection', (socket) => this.handOver({ socket, openedMs: queue.accepted() }));
     this.server.maxConnections = waitingMax;
     this.server.once('drop', () => sayNonBlocking(`${url} refuses clients whenever ${waitingMax} wait for a process`));
     this.server.on('error', (cause) => {
@@ -63,13 +76,13 @@ export class SharedListener {
   private include(changed: ServingProcess): void {
     this.processes.add(changed);
     this.rebalance();
-    if (!this.server.listening) this.server.listen(this.options.port, this.options.host);
+    if (!this.server.listening) this.server.listen(this.options.port, this.options.host, LISTEN_BACKLOG);
   }
 
   private remove(gone: ServingProcess): void {
     if (!this.processes.delete(gone)) return;
     this.rebalance();
-    for (const socket of gone.takeBackAll()) this.handOver(socket);
+    for (const connection of gone.takeBackAll()) this.handOver(connection);
     // Clients are refused as by a stopped node, and switch to another machine.
     if (this.processes.size === 0 && this.server.listening) this.server.close();
   }
@@ -80,15 +93,15 @@ export class SharedListener {
     const isReady = all.some((one) => one.isReady && !one.isSilent);
     const hasQuorum = all.some((one) => one.hasQuorum && !one.isSilent);
     for (const one of all) one.send({ kind: 'machine', isReady, hasQuorum });
-    for (const socket of all.flatMap((one) => (one.isSilent ? one.takeBackUnsent() : []))) this.handOver(socket);
+    for (const waiting of all.flatMap((one) => (one.isSilent ? one.takeBackUnsent() : []))) this.handOver(waiting);
   }
 
-  private handOver(socket: Socket): void {
+  private handOver(connection: Accepted): void {
     const chosen = chooseProcess(this.processes);
-    if (chosen === undefined) return void socket.destroy();
+    if (chosen === undefined) return void connection.socket.destroy();
     this.processes.delete(chosen);
     this.processes.add(chosen);
-    chosen.give(socket);
+    chosen.give(connection);
   }
 
   private async collect(requester: ServingProcess, request: number): Promise<void> {
@@ -106,13 +119,13 @@ class ServingProcess implements Candidate {
   isFull = false;
   open = 0;
   /** Connections that can still go to another process, the oldest first. */
-  private readonly unsent: Socket[] = [];
+  private readonly unsent: Accepted[] = [];
   /**
    * The connection that was sent and is not confirmed. It can go to another process only once this one cannot read from
    * it any more: otherwise both would get parts of it. Sending one at a time costs nothing, since Node also awaits an
    * acknowledgement for each.
    */
-  private sent: { readonly socket: Socket; waitedMs: number } | undefined;
+  private sent: { readonly connection: Accepted; waitedMs: number } | undefined;
   private lastConnection = 0;
   private hasReported = false;
   private lastRequest = 0;
@@ -124,19 +137,19 @@ class ServingProcess implements Candidate {
     return this.unsent.length + (this.sent === undefined ? 0 : 1);
   }
 
-  give(socket: Socket): void {
-    this.unsent.push(socket);
+  give(connection: Accepted): void {
+    this.unsent.push(connection);
     if (this.sent === undefined) this.sendNext();
   }
 
-  takeBackUnsent(): readonly Socket[] {
+  takeBackUnsent(): readonly Accepted[] {
     return this.unsent.splice(0);
   }
 
-  takeBackAll(): readonly Socket[] {
+  takeBackAll(): readonly Accepted[] {
     const { sent } = this;
     this.sent = undefined;
-    return [...(sent === undefined ? [] : [sent.socket]), ...this.takeBackUnsent()];
+    return [...(sent === undefined ? [] : [sent.connection]), ...this.takeBackUnsent()];
   }
 
   /** Records a check of its heartbeats. Returns whether `isSilent` has changed. */
@@ -151,13 +164,14 @@ class ServingProcess implements Candidate {
 
   /** Closes the previous connection here, and sends the next one unless the process is silent. */
   private sendNext(): void {
-    this.sent?.socket.destroy();
-    const socket = this.isSilent ? undefined : this.unsent.shift();
-    this.sent = socket && { socket, waitedMs: 0 };
-    if (socket === undefined) return;
-    const message: SupervisorMessage = { kind: 'connection', number: ++this.lastConnection };
+    this.sent?.connection.socket.destroy();
+    const connection = this.isSilent ? undefined : this.unsent.shift();
+    this.sent = connection && { connection, waitedMs: 0 };
+    if (connection === undefined) return;
+    const opened = toMachineTime(systemClock, connection.openedMs);
+    const message: SupervisorMessage = { kind: 'connection', number: ++this.lastConnection, opened };
     // If this fails, the process ends, and its unconfirmed connections are passed to others.
-    this.child.send(message, socket, { keepOpen: true }, () => {});
+    this.child.send(message, connection.socket, { keepOpen: true }, () => {});
   }
 
   /** Returns whether its readiness has changed. */

@@ -63,7 +63,7 @@ export class Connection {
   private readMs = 0;
   /** The earliest time at which the client may have sent it. */
   private readSentMs = 0;
-  /** How long input that is not consumed yet may have waited in the socket, while this process was paused. */
+  /** How long input that is not consumed yet may have waited in the socket. */
   private bufferedMs = 0;
   /** The earliest time at which the client may have sent input that is left unparsed: see {@link defer}. */
   private deferredSentMs: number | undefined;
@@ -74,11 +74,7 @@ export class Connection {
     private readonly begin: (ctx: RequestContext) => void,
   ) {
     this.progress = new ProgressMonitor(socket, http.options.limits);
-    http.backlog.opened(this);
-  }
-
-  get bytesRead(): number {
-    return this.socket.bytesRead;
+    http.backlog.setReader(socket, this);
   }
 
   get isEncrypted(): boolean {
@@ -103,12 +99,12 @@ export class Connection {
   /** The earliest time at which the client may have sent what is consumed now, if nothing had held it back here. */
   sentMs(): number {
     const nowMs = this.http.options.clock.monotonicMs();
-    return Math.min(nowMs - this.bufferedMs, this.http.backlog.sentMs(this, nowMs));
+    return Math.min(nowMs - this.bufferedMs, this.http.backlog.sentMs(this.socket, nowMs));
   }
 
   /** The latest time up to which a close by the client would have been noticed. */
   watchedUntilMs(): number {
-    return this.http.backlog.sentMs(this, this.http.options.clock.monotonicMs());
+    return this.http.backlog.sentMs(this.socket, this.http.options.clock.monotonicMs());
   }
 
   /** Leaves the first request unparsed until {@link attach}. Its timeout runs meanwhile (rule no-late-writes). */
@@ -155,7 +151,6 @@ export class Connection {
   /** Call it when the socket is closed, or another protocol has taken it. */
   closed(): void {
     this.stopServing();
-    this.http.backlog.closed(this);
     if (this.isSending) this.sent();
     else this.current?.onDisconnect?.();
   }
@@ -267,7 +262,7 @@ export class Connection {
   private beforeParsing(bytes: Buffer): void {
     const { http, newest } = this;
     this.readMs = http.options.clock.monotonicMs();
-    this.readSentMs = Math.min(http.backlog.sentMs(this, this.readMs), this.deferredSentMs ?? this.readMs);
+    this.readSentMs = Math.min(http.backlog.sentMs(this.socket, this.readMs), this.deferredSentMs ?? this.readMs);
     this.bufferedMs = Math.max(this.readMs - this.readSentMs, this.hasUnreadBody ? this.bufferedMs : 0);
     if (this.offerBytesLeft !== undefined) this.offerBytesLeft -= bytes.length;
     if (newest?.incoming.complete === false) newest.sentMs = this.readSentMs;

@@ -1,9 +1,10 @@
 import { once } from 'node:events';
-import type { Socket } from 'node:net';
+import { createServer, type Socket } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
 import { afterEach, describe, expect, it } from 'vitest';
 import { connectTo, httpOptions, readResponses, requestBytes } from '../../../test/support/http-server.ts';
 import { LARGE_BYTES, LargeStore, WaitingStore } from '../../../test/support/memory-stores.ts';
+import { SocketBacklog } from '../../serving/socket-backlog.ts';
 import { type Certificate, certificateAuthority } from '../../system/certificate-authority.ts';
 import { MemoryStore } from '../../testing/memory-store.ts';
 import { createHttpServer, type HttpServer } from '../server.ts';
@@ -130,10 +131,11 @@ describe('a port with a certificate', () => {
     const secure = { certificate: async () => certificate, rejectsPlain: () => false };
     const echo = (socket: Socket): void => void socket.pipe(socket);
     const { limits, logger } = httpOptions(new MemoryStore());
-    const port = new TlsPort(secure, limits, logger, echo);
+    const port = new TlsPort(secure, limits, logger, new SocketBacklog(undefined), echo);
+    const listener = createServer((socket) => port.take(socket));
     await port.reloadCertificate();
-    await new Promise<void>((resolve) => port.server.listen(0, '127.0.0.1', resolve));
-    const address = port.server.address();
+    await new Promise<void>((resolve) => listener.listen(0, '127.0.0.1', resolve));
+    const address = listener.address();
     const number = typeof address === 'object' ? (address?.port ?? 0) : 0;
     const response = async (socket: TLSSocket): Promise<string> => {
       socket.write('x');
@@ -150,6 +152,6 @@ describe('a port with a certificate', () => {
     expect(await shown(secured(number))).toBe(second.cert);
     expect(await response(old)).toBe('x');
     port.closeAll();
-    await new Promise((resolve) => port.server.close(resolve));
+    await new Promise((resolve) => listener.close(resolve));
   });
 });

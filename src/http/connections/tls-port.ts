@@ -1,8 +1,9 @@
-import { createServer, type Server, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import { createServer as createTlsServer, type SecureContextOptions, type Server as TlsServer } from 'node:tls';
 import { StoreError } from '../../contracts/errors.ts';
 import type { Logger } from '../../contracts/ports.ts';
 import type { OtherProtocol } from '../../serving/service.ts';
+import { HANDSHAKE, type SocketBacklog } from '../../serving/socket-backlog.ts';
 import type { Certificate } from '../../system/certificate-authority.ts';
 import type { CertificateSource } from '../../system/node-certificate.ts';
 import type { HttpLimits } from '../http-limits.ts';
@@ -33,9 +34,8 @@ const HTTPS_REQUIRED = new StoreError(
   { outcome: 'not_applied' },
 );
 
-/** A port for HTTPS, and for plain HTTP as long as that is allowed. */
+/** Decrypts the connections of a port for HTTPS, and lets plain ones through as long as that is allowed. */
 export class TlsPort {
-  readonly server: Server = createServer({ allowHalfOpen: true, noDelay: true });
   private readonly tls: TlsServer;
   private certificate: Certificate | undefined;
   private pollTimer: NodeJS.Timeout | undefined;
@@ -49,19 +49,25 @@ export class TlsPort {
     private readonly options: TlsOptions,
     private readonly limits: Pick<HttpLimits, 'idleMs'>,
     private readonly logger: Logger,
+    private readonly backlog: SocketBacklog,
     private readonly accept: (socket: Socket) => void,
     private readonly other?: OtherProtocol,
   ) {
     this.tls = createTlsServer({ ...SETTINGS, ALPNProtocols: ['http/1.1'], handshakeTimeout: HANDSHAKE_MS });
     this.tls.on('secureConnection', (socket) => {
-      this.handshaking.delete(peerOf(socket));
+      const peer = peerOf(socket);
+      const plain = this.handshaking.get(peer);
+      // The address is unknown if the client has reset the connection. Its request would have no date.
+      if (plain === undefined) return void socket.destroy();
+      this.handshaking.delete(peer);
+      backlog.secured(plain, socket);
+      socket.once('close', () => backlog.closed(socket));
       accept(socket);
     });
     this.tls.on('tlsClientError', (err, socket) => {
       logger.debug({ err }, 'a client has not completed the TLS handshake');
       socket.destroy();
     });
-    this.server.on('connection', (socket) => this.connected(socket));
   }
 
   /** Call it before the server listens. Errors: those of the certificate. */
@@ -95,7 +101,8 @@ export class TlsPort {
     this.logger.error({ err }, 'the certificate for clients could not be renewed: the previous one stays in use');
   }
 
-  private connected(socket: Socket): void {
+  /** Calls `accept` once the connection is known to be plain, or has completed its handshake. */
+  take(socket: Socket): void {
     const drop = (): void => void socket.destroy();
     const timer = setTimeout(drop, this.limits.idleMs);
     this.silent.add(socket);
@@ -124,7 +131,8 @@ export class TlsPort {
     if (isTls) {
       const peer = peerOf(socket);
       this.handshaking.set(peer, socket);
-      socket.once('close', () => this.handshaking.delete(peer));
+      this.backlog.setReader(socket, HANDSHAKE);
+      socket.once('close', () => this.handshaking.get(peer) === socket && this.handshaking.delete(peer));
     }
     if (isRejected)
       return reject(
@@ -138,7 +146,8 @@ export class TlsPort {
 }
 
 /** Identifies a connection before and after the handshake, which wraps its socket in another one. */
-const peerOf = ({ remoteAddress, remotePort }: Socket): string => `${remoteAddress} ${remotePort}`;
+const peerOf = ({ remoteAddress, remotePort, localAddress, localPort }: Socket): string =>
+  `${remoteAddress} ${remotePort} ${localAddress} ${localPort}`;
 
 function reject(socket: Socket, response: string): void {
   socket.on('error', () => socket.destroy());

@@ -3,6 +3,7 @@ import { TLSSocket } from 'node:tls';
 import { StoreError } from '../../contracts/errors.ts';
 import { keyDemand } from '../../serving/admission/demand.ts';
 import type { Grant } from '../../serving/admission/work.ts';
+import { NEGLIGIBLE_WAIT_MS } from '../../serving/socket-backlog.ts';
 import type { Waiter } from '../blocking/waiter.ts';
 import { CommandRunner, type RunnerDeps } from '../dispatch/command-runner.ts';
 import { interpret } from '../dispatch/interpreter.ts';
@@ -38,9 +39,6 @@ const WRITE_CHARS = 1024 * 1024;
 const SMALL_BYTES = 64 * 1024;
 /** How much longer replies may stall than requests: operating systems accept data in bursts of megabytes. */
 const UNREAD_FACTOR = 6;
-/** Shorter waits are normal processing time. A longer one means that the process was paused. */
-const NEGLIGIBLE_WAIT_MS = 100;
-
 /** How long a client may keep sending after its last reply. */
 const LINGER_MS = 2000;
 
@@ -110,7 +108,7 @@ export class Connection {
       setBlocked: (waiter: Waiter | undefined) => this.setBlocked(waiter),
     };
     this.runner = new CommandRunner(deps, this.session, this.queue, origin);
-    service.backlog.opened(this);
+    service.backlog.setReader(socket, this);
     socket.on('data', (chunk: Buffer) => this.read(chunk));
     socket.on('drain', () => {
       this.send();
@@ -128,23 +126,15 @@ export class Connection {
     return this.runner.pubsub.subscriber;
   }
 
-  get bytesRead(): number {
-    return this.socket.bytesRead;
-  }
-
   get isReading(): boolean {
     return !this.isPaused;
-  }
-
-  get isEncrypted(): boolean {
-    return this.socket instanceof TLSSocket;
   }
 
   read(chunk: Buffer): void {
     if (this.isEnding) return;
     const { clock } = this.deps.service.options;
     const nowMs = clock.monotonicMs();
-    const waitedMs = nowMs - this.deps.service.backlog.sentMs(this, nowMs);
+    const waitedMs = nowMs - this.deps.service.backlog.sentMs(this.socket, nowMs);
     this.waitedMs = waitedMs < NEGLIGIBLE_WAIT_MS ? 0 : waitedMs;
     try {
       this.setLimits();
@@ -270,7 +260,6 @@ export class Connection {
     this.queue.reject(GONE);
     this.send();
     this.stopWaiting();
-    this.deps.service.backlog.closed(this);
     this.deps.service.budget.release(this);
   }
 

@@ -2,6 +2,7 @@ import { BACKUP_MUTATIONS } from './backup-mutations.ts';
 import { BAD_NODE_MUTATIONS } from './bad-node-mutations.ts';
 import { CAUSALITY_MUTATIONS } from './causality-mutations.ts';
 import { CHURN_MUTATIONS } from './churn-mutations.ts';
+import { CONNECTION_MUTATIONS } from './connection-mutations.ts';
 import { CONTENT_MUTATIONS } from './content-mutations.ts';
 import { CONTEXT_MUTATIONS } from './context-mutations.ts';
 import { DATA_TYPE_MUTATIONS } from './data-type-mutations.ts';
@@ -31,6 +32,7 @@ import { WRITE_QUORUM_MUTATIONS } from './write-quorum-mutations.ts';
 /** Every way in which the product is broken on purpose. */
 export const MUTATIONS: readonly Mutation[] = [
   ...REQUEST_MUTATIONS,
+  ...CONNECTION_MUTATIONS,
   ...CAUSALITY_MUTATIONS,
   ...CONTEXT_MUTATIONS,
   ...RACE_MUTATIONS,
