@@ -65,7 +65,7 @@ it.each([
   ['src/main.test.ts', ''],
 ])('after a change of %s, runs "%s" with new seeds', async (path, steps) => {
   await runGate();
-  append(path);
+  append(path, 'changed();');
   expect(await runGate()).toBe(steps);
   expect(new Set(read('seeds').match(/\d+/g)).size).toBe(3 + steps.length);
 });

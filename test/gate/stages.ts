@@ -13,6 +13,8 @@ export interface Step {
   readonly args: readonly string[];
   /** Prefixes of the paths of its tests. The files that these name count too, and so does the product. */
   readonly tests: readonly string[];
+  /** Whether it also depends on the product's types, which compiled code lacks. */
+  readonly checksTypes?: boolean;
   /** What it covers, if it writes neither a report nor a tally. */
   readonly counts?: Readonly<Record<string, number>>;
 }
@@ -33,11 +35,12 @@ const simulate = (options: string) => program('test/simulator/main.ts', `${optio
 const faults = (options: string) => program('test/cluster/faults/fault-run.ts', `${options} --report ${REPORT}`);
 
 function stageOf(suite: Suite): Stage {
-  const { name, isSerial, needs = [], reads = [] } = suite;
+  const { name, isSerial, needs = [], reads = [], checksTypes = false } = suite;
   const groups = isSerial ? filesOf(suite).map((file) => [file]) : [filesOf(suite)];
   const steps = groups.map((files) => ({
     args: ['node_modules/vitest/vitest.mjs', 'run', '--mode=all', `--project=${name}`, ...files],
     tests: [...files, ...reads, 'vitest.config.ts'],
+    checksTypes,
   }));
   return { name, needs, steps };
 }

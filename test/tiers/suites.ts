@@ -13,6 +13,8 @@ export interface Suite {
   readonly needs?: readonly string[];
   /** For the gate: prefixes of the paths that it depends on without naming them in code. */
   readonly reads?: readonly string[];
+  /** For the gate: whether it compiles programs against the package's types. */
+  readonly checksTypes?: boolean;
 }
 
 const inFolder = (folder: string, ...paths: string[]) => paths.map((path) => `test/${folder}/${path}`);
@@ -76,8 +78,22 @@ export const SUITES: readonly Suite[] = [
   },
   { name: 'process', tier: 'gate', isSerial: true, paths: ['test/cluster/process/'] },
   { name: 'backups', tier: 'gate', isSerial: true, paths: ['test/cluster/backups/'], needs: ['disks'] },
-  { name: 'upgrades', tier: 'gate', isSerial: true, paths: ['test/cluster/upgrades/'], needs: ['history'] },
-  { name: 'bench', tier: 'gate', isSerial: true, paths: ['test/cluster/bench/'], needs: ['etcd', 'redis'] },
+  {
+    name: 'upgrades',
+    tier: 'gate',
+    isSerial: true,
+    paths: ['test/cluster/upgrades/'],
+    needs: ['history'],
+    reads: ['test/fixtures/releases/'],
+  },
+  {
+    name: 'bench',
+    tier: 'gate',
+    isSerial: true,
+    paths: ['test/cluster/bench/'],
+    needs: ['etcd', 'redis'],
+    reads: ['bench/run.ts'],
+  },
   {
     name: 'package',
     tier: 'gate',
@@ -85,6 +101,7 @@ export const SUITES: readonly Suite[] = [
     paths: ['test/cluster/package/'],
     needs: ['containers', 'redis'],
     reads: ['deploy/'],
+    checksTypes: true,
   },
   {
     name: 'manual',
