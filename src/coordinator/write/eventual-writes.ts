@@ -30,6 +30,7 @@ import type { StoreDeps } from './store-here.ts';
 import type { TouchedBuckets } from './touched-buckets.ts';
 import { WriteMachine } from './write-machine.ts';
 import type { AppliedWrite, WriteChannels, WriteTask } from './write-messages.ts';
+import { policyOf } from './write-policy.ts';
 
 export interface EventualDeps extends ReadDeps, StoreDeps {
   readonly versions: Pick<NewVersions, 'digest'>;
@@ -143,7 +144,8 @@ export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize
   const arrivedAt = isFirstAttempt && !isLww ? deps.hlc.next(NO_TIMESTAMP) : NO_TIMESTAMP;
   const r = readLevelOf(view, request);
   const readAt = opened?.timestamp;
-  return { write, view, zone, isBatched, batchSize, isLww, r, isFirstAttempt, arrivedAt, readAt, timeoutMs };
+  const policy = policyOf(write, isLww);
+  return { write, policy, view, zone, isBatched, batchSize, isLww, r, isFirstAttempt, arrivedAt, readAt, timeoutMs };
 }
 
 function openToken(deps: EventualDeps, view: MembershipView, key: ObjectKey, token: string): OpenedContext {

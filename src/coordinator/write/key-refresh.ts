@@ -28,11 +28,11 @@ import { askNodes } from '../driver/ask-nodes.ts';
 import { drive } from '../driver/driver.ts';
 import { type ReadDeps, readMerged } from '../read/eventual-reads.ts';
 import { withFields } from './read-before-write.ts';
-import { isRepeatableOperation } from './store-attempts.ts';
 import { type StoreDeps, type StoreReply, storeHere } from './store-here.ts';
 import { SummaryMachine } from './summary-machine.ts';
 import { majorityFor } from './summary-read.ts';
 import type { StoreMessage, WriteChannels } from './write-messages.ts';
+import { policyOf } from './write-policy.ts';
 
 export interface RefreshDeps extends StoreDeps, ReadDeps {}
 
@@ -67,7 +67,8 @@ function reasonToRefreshFirst(deps: RefreshDeps, message: StoreMessage): Refresh
  */
 function shortensLaterExpiry({ replicas, peerClocks }: RefreshDeps, write: WriteToStore): boolean {
   const { timestamp, ttlMs } = write;
-  if (timestamp === undefined || ttlMs === undefined || !isRepeatableOperation(write)) return false;
+  if (timestamp === undefined || ttlMs === undefined || write.change.kind !== 'operate') return false;
+  if (!policyOf(write, false).isRepeatable) return false;
   try {
     const { siblings } = replicas.of(write.partition).container(write.key);
     const latest = lastTimestamp(siblings);
@@ -167,7 +168,7 @@ async function refresh(
   const { view, write, zone } = message;
   const { partition, key } = write;
   const endMs = clock.monotonicMs() + timeoutMs;
-  const task = { write, zone, r: undefined, isLww: lwwUntil(view.state, key) === LWW_FOREVER };
+  const task = { write, zone, r: undefined, policy: policyOf(write, lwwUntil(view.state, key) === LWW_FOREVER) };
   const machine = new SummaryMachine(task, () => plans.plan(view, partition, write.sloppy));
   const known = await new Promise<DotSet | undefined>((done, failed) =>
     drive(deps, { machine, channels, timeoutMs, done, failed }),

@@ -1,6 +1,6 @@
 /**
- * The read that precedes a blind write (rules read-before-write and idempotent-retries): which writes need one, and
- * what they take from it. `./summary-read.ts` chooses the nodes.
+ * The read that precedes a blind write (rules read-before-write and idempotent-retries): what the write takes from it.
+ * `./write-policy.ts` says which writes need one, and `./summary-read.ts` chooses the nodes.
  *
  * Each node replies with its *summary* of the key: a context, receipts and a new timestamp, but no values. The write
  * takes these before it is sent anywhere, so it replaces the same values wherever and however late it is stored.
@@ -11,7 +11,6 @@ import { type Timestamp, timestampMs } from '../../core/causality/timestamp.ts';
 import { NO_FACTS } from '../../core/contexts/context-facts.ts';
 import { TOKEN_LATEST_RECEIPTS } from '../../core/contexts/context-token.ts';
 import type { KeySummary } from '../../core/contexts/key-summary.ts';
-import { onlyRemoves } from '../../core/crdt/operation.ts';
 import { latestReceipts } from '../../core/idempotency/receipts.ts';
 import { invariant } from '../../core/invariant.ts';
 import type { KeyChange } from '../../core/key-change.ts';
@@ -20,38 +19,6 @@ import type { SummaryRequest } from '../../replica/messages/key-summaries.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
 import type { WriteRequest } from '../api.ts';
 import type { WriteTask } from './write-messages.ts';
-
-/**
- * Whether the write replaces values that its client has not read. Under LWW, a put does so by its timestamp alone, so
- * it reads only to learn whether it is a retry.
- */
-export function needsRead({ change, context, idempotencyKey }: WriteToStore, isLww: boolean): boolean {
-  if (change.kind === 'operate')
-    return context === undefined && change.operation.steps.some(({ kind }) => kind === 'remove' || kind === 'assign');
-  if (!isLww) return context === undefined;
-  return idempotencyKey !== undefined || (context === undefined && change.kind === 'delete');
-}
-
-/**
- * Whether the write may be the retry of an operation on a CRDT. Applied again, it would restore what was removed since,
- * or an earlier expiry, so it reads for its receipt. That includes increments: the amount of a duplicate is subtracted,
- * but a removed counter would return as 0.
- */
-export function mayRestore({ write, isFirstAttempt }: Pick<WriteTask, 'write' | 'isFirstAttempt'>): boolean {
-  const { change, idempotencyKey, ttlMs } = write;
-  if (change.kind !== 'operate' || idempotencyKey === undefined || isFirstAttempt) return false;
-  return !onlyRemoves(change.operation) || ttlMs !== undefined;
-}
-
-/**
- * Whether the write would have no effect if its read reached no owner. It removes only what was read, except that a
- * delete under LWW also wins by its timestamp.
- */
-export function needsOwner({ change, context }: WriteToStore, isLww: boolean): boolean {
-  if (context !== undefined) return false;
-  if (change.kind === 'operate') return change.operation.steps.some(({ kind }) => kind === 'remove');
-  return change.kind === 'delete' && !isLww;
-}
 
 export function purposeOf(change: KeyChange): SummaryRequest['purpose'] {
   invariant(change.kind !== 'touch', 'a touch reads values, not summaries');
@@ -64,10 +31,6 @@ export function purposeOf(change: KeyChange): SummaryRequest['purpose'] {
 export const mayLackReceipts = ({ receipts = NO_FACTS.receipts }: WriteToStore): boolean =>
   receipts.length >= TOKEN_LATEST_RECEIPTS;
 
-/** Whether the write must find out by a read that it was applied before. */
-export const mayBeRetry = (write: WriteToStore, isLww: boolean): boolean =>
-  write.idempotencyKey !== undefined && needsRead(write, isLww);
-
 /**
  * A write with a context inherits only the receipts that this covers. Others must go before summaries are merged: the
  * merge keeps one receipt for each write, which might be that of a copy that the client has not seen.
@@ -76,13 +39,6 @@ export function asSeenBy({ context }: WriteToStore, summary: KeySummary): KeySum
   if (context === undefined) return summary;
   return { ...summary, receipts: summary.receipts.filter(({ dot }) => hasDot(context, dot)) };
 }
-
-/**
- * Whether a retry would replace later values if the read missed its first attempt. Not so for a put that may leave
- * siblings: without a majority, {@link withSummary} lets it replace nothing.
- */
-export const isRetryDestructive = (write: WriteToStore, isLww: boolean): boolean =>
-  mayBeRetry(write, isLww) && (isLww || write.change.kind !== 'put');
 
 /**
  * A write with an `Idempotency-Key` and a context ranks just above what its client has read, and not by its timestamp.
@@ -114,19 +70,19 @@ export function isAheadOfRetries(
 
 /** The write after its read. `majorityZone`: where a majority has replied, or `ALL_ZONES`. Undefined if none has. */
 export function withSummary(
-  task: Pick<WriteTask, 'write' | 'isLww' | 'isFirstAttempt' | 'arrivedAt'>,
+  task: Pick<WriteTask, 'write' | 'policy' | 'isLww' | 'isFirstAttempt' | 'arrivedAt'>,
   summary: KeySummary,
   majorityZone: string | undefined,
 ): WriteToStore {
-  const { write, isLww } = task;
+  const { write, policy, isLww } = task;
   const { context, timestamp, receipts, sums } = summary;
   if (write.context !== undefined) {
     const inherited = latestReceipts([write.receipts ?? NO_FACTS.receipts, receipts]);
     return withFields(write, { receipts: inherited, timestamp: isLww ? timestamp : write.timestamp });
   }
   // It has read only for its receipt. With that read's context, an increment's response might not cover its own sum.
-  if (write.change.kind === 'operate' && !needsRead(write, isLww)) return withFields(write, { timestamp });
-  const isRanked = write.change.kind === 'put' && !isLww;
+  if (!policy.readsFirst && policy.readsForReceipt) return withFields(write, { timestamp });
+  const { isRanked } = policy;
   // It may be a retry whose receipt the read has missed, so it must neither replace nor outrank any value.
   if (isRanked && majorityZone === undefined && write.idempotencyKey !== undefined && !isAheadOfRetries(task, summary))
     return withFields(write, { context: EMPTY_DOTS, timestamp, rank: LOWEST_RANK, isBlind: true });

@@ -1,20 +1,8 @@
 import { type ErrorDetails, StoreError } from '../../contracts/errors.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
-import { onlyRemoves } from '../../core/crdt/operation.ts';
 import type { NodeId } from '../../core/ids.ts';
-import type { WriteToStore } from '../../replica/writes/client-write.ts';
 import type { Failure } from '../driver/machine.ts';
 import { failureReason, isOwner, type RequestPlan } from '../routing/request-plan.ts';
-
-/**
- * Whether the write is a CRDT operation that several coordinators may get: a keyed one that counts or removes. A late
- * copy of another one would restore an element or a field that was removed in between. The late copy of an increment is
- * subtracted again, so at worst it restores a removed counter as 0.
- */
-export function isRepeatableOperation({ change, idempotencyKey }: WriteToStore): boolean {
-  if (change.kind !== 'operate' || idempotencyKey === undefined) return false;
-  return change.operation.type === 'counter' || onlyRemoves(change.operation);
-}
 
 interface Attempt {
   readonly node: NodeId;

@@ -6,10 +6,10 @@ import { invariant } from '../../core/invariant.ts';
 import { type Quorum, type QuorumLevel, type QuorumRequirement, requiredBy } from '../../core/quorum/quorum-spec.ts';
 import { type Effect, NO_EFFECTS } from '../driver/machine.ts';
 import { type Contact, isOwner, type RequestPlan } from '../routing/request-plan.ts';
-import { asSeenBy, isRetryDestructive, mayBeRetry, needsOwner, purposeOf } from './read-before-write.ts';
+import { asSeenBy, purposeOf } from './read-before-write.ts';
 import type { SummaryMessage, WriteMessage, WriteTask } from './write-messages.ts';
 
-export type SummaryTask = Pick<WriteTask, 'write' | 'zone' | 'isLww' | 'r'>;
+export type SummaryTask = Pick<WriteTask, 'write' | 'policy' | 'zone' | 'r'>;
 
 type Effects = readonly Effect<WriteMessage, never>[];
 
@@ -121,11 +121,13 @@ export class SummaryRead {
 
   /** An owner that has lost data never counts for the majority, but it may for the write's own quorum. */
   replied(node: NodeId, reply: KeySummary): void {
-    const { write, isLww } = this.task;
+    const { write, policy } = this.task;
     const summary = asSeenBy(write, reply);
     this.merged = this.merged === undefined ? summary : mergeSummaries(this.merged, summary);
+    // A retry would replace later values if the read missed its first attempt. A ranked put then replaces nothing.
+    const isRetryDestructive = policy.mayBeRetry && !policy.isRanked;
     if (!summary.isPartial) this.settle(node, 'complete');
-    else this.settle(node, isRetryDestructive(write, isLww) ? 'failed' : 'partial', 'has lost data');
+    else this.settle(node, isRetryDestructive ? 'failed' : 'partial', 'has lost data');
   }
 
   failed(node: NodeId, reason: string, plan: RequestPlan): void {
@@ -140,7 +142,7 @@ export class SummaryRead {
     const [responders, awaited] = [this.responders(), this.awaited()];
     if (!this.meetsQuorum([...responders, ...awaited], this.withoutWanted)) return 'failed';
     if (!this.meetsQuorum(responders, this.withoutWanted) || this.awaitsOwner()) return 'pending';
-    if (this.hasReadOwner || !needsOwner(this.task.write, this.task.isLww)) return 'minority';
+    if (this.hasReadOwner || !this.task.policy.needsOwner) return 'minority';
     return awaited.some(isOwner) ? 'pending' : 'failed';
   }
 
@@ -177,7 +179,7 @@ export class SummaryRead {
    * possible retry that replaces values waits longer, because it could undo later writes.
    */
   private get isMajorityOptional(): boolean {
-    return requiredBy(this.quorum) === 1 && !mayBeRetry(this.task.write, this.task.isLww);
+    return requiredBy(this.quorum) === 1 && !this.task.policy.mayBeRetry;
   }
 
   private get hasReadOwner(): boolean {

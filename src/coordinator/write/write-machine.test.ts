@@ -17,6 +17,7 @@ import type { Failed } from '../driver/machine.ts';
 import { RequestPlans } from '../routing/request-plan.ts';
 import { WriteMachine } from './write-machine.ts';
 import type { WriteEvent, WriteMessage } from './write-messages.ts';
+import { policyOf } from './write-policy.ts';
 
 const OWN_TIMESTAMP = 50 as Timestamp;
 
@@ -61,6 +62,7 @@ class Put {
       },
       {
         write,
+        policy: policyOf(write, isLww),
         view,
         zone: first?.zone ?? '',
         isBatched: false,

@@ -11,17 +11,9 @@ import type { KeySummaries } from '../../replica/messages/key-summaries.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
 import { type Failed, type Machine, NO_EFFECTS, type Replied } from '../driver/machine.ts';
 import { type RequestPlan, type RequestPlans, requirementsOf } from '../routing/request-plan.ts';
-import {
-  isAheadOfRetries,
-  mayBeRetry,
-  mayLackReceipts,
-  mayRestore,
-  needsRead,
-  withFields,
-  withSummary,
-} from './read-before-write.ts';
+import { isAheadOfRetries, mayLackReceipts, withFields, withSummary } from './read-before-write.ts';
 import { ReplicationMachine } from './replication-machine.ts';
-import { isRepeatableOperation, StoreAttempts } from './store-attempts.ts';
+import { StoreAttempts } from './store-attempts.ts';
 import { majorityFor, SummaryRead } from './summary-read.ts';
 import type {
   AppliedWrite,
@@ -102,9 +94,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     if (state.name === 'replicating') return state.replication.step(event);
     switch (event.kind) {
       case 'start':
-        return needsRead(this.write, this.task.isLww) || mayRestore(this.task)
-          ? this.readSummaries('reading')
-          : this.store('tentative');
+        return this.start();
       case 'reply':
         return this.onReply(event);
       case 'failure':
@@ -114,6 +104,12 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
       case 'deadline':
         return this.fail();
     }
+  }
+
+  private start(): WriteEffects {
+    const { policy, isFirstAttempt } = this.task;
+    const reads = policy.readsFirst || (policy.readsForReceipt && !isFirstAttempt);
+    return reads ? this.readSummaries('reading') : this.store('tentative');
   }
 
   private onReply({ from, message, reply, ms }: Replied<WriteMessage, WriteReply>): WriteEffects {
@@ -202,10 +198,10 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
    * leaves only this node, its replica checks the receipt as it stores the write, so only a forward needs another read.
    */
   private onMajority(read: SummaryRead): WriteEffects {
-    const { write, view, zone, isLww } = this.task;
+    const { write, view, zone, policy } = this.task;
     const { summary, wanted: majority } = read;
     this.adopt(summary, majority.of.length === view.servingOwnersOf(write.partition).length ? ALL_ZONES : zone);
-    this.needsConfirmation = mayBeRetry(write, isLww) && majority.total > 1;
+    this.needsConfirmation = policy.mayBeRetry && majority.total > 1;
     return this.needsConfirmation && read.remoteReplies(this.queries.self) > 1 ? this.confirm() : this.store('final');
   }
 
@@ -221,8 +217,8 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   private onMinority({ summary, wantsMinority }: SummaryRead): WriteEffects {
     const timestamp = this.queries.summaries.timestampAfter(this.write.key, summary.timestamp);
     this.adopt({ ...summary, timestamp }, undefined);
-    const { isLww, write, arrivedAt } = this.task;
-    if (!isLww && write.change.kind === 'put' && write.context === undefined && isAheadOfRetries(this.task, summary))
+    const { policy, write, arrivedAt } = this.task;
+    if (policy.isRanked && write.context === undefined && isAheadOfRetries(this.task, summary))
       this.write = withFields(this.write, { rank: arrivedAt });
     this.hasChosenMinority = wantsMinority;
     this.isUnchecked = !wantsMinority;
@@ -284,12 +280,12 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
    */
   private forwarded(): WriteToStore {
     const { write, queries } = this;
-    const { isLww, readAt = NO_TIMESTAMP, timeoutMs } = this.task;
+    const { policy, readAt = NO_TIMESTAMP, timeoutMs } = this.task;
     if (!this.isRepeatable) return write;
     // Under LWW, `timestampAfter` may be far in the past. An owner rejects that in a put, but not in an operation.
     if (write.change.kind === 'operate')
       return withFields(write, { timestamp: write.timestamp ?? queries.hlc.next(readAt) });
-    const needsKey = write.idempotencyKey === undefined && write.change.kind === 'put' && !isLww;
+    const needsKey = write.idempotencyKey === undefined && policy.isRanked;
     return withFields(write, {
       timestamp: write.timestamp ?? queries.summaries.timestampAfter(write.key, readAt),
       idempotencyKey: needsKey ? forwardedName(queries.unique(), timeoutMs) : write.idempotencyKey,
@@ -298,7 +294,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
 
   /** Whether several coordinators may get the write. */
   private get isRepeatable(): boolean {
-    return this.write.change.kind === 'operate' ? isRepeatableOperation(this.write) : !this.isStampedByOwner;
+    return this.task.policy.isRepeatable && !this.isStampedByOwner;
   }
 
   /** A write that needs every owner, or every zone, is as slow at any coordinator. */

@@ -22,8 +22,10 @@ import type { QuorumReport } from '../api.ts';
 import type { Channels } from '../driver/channel.ts';
 import type { Effect, RequestEvent } from '../driver/machine.ts';
 import type { RequestPlan } from '../routing/request-plan.ts';
+import type { WritePolicy } from './write-policy.ts';
 
 export interface WriteTask extends Pick<StoreMessage, 'write' | 'view' | 'zone' | 'isBatched'> {
+  readonly policy: WritePolicy;
   /** How many writes its batch has; 0 if it is in none. */
   readonly batchSize: number;
   readonly isLww: boolean;

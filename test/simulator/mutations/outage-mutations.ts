@@ -20,9 +20,9 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a delete that has read no owner is acknowledged',
     rule: 'read-before-write',
-    file: 'coordinator/write/read-before-write.js',
-    find: "return change.kind === 'delete' && !isLww;",
-    replace: 'return false;',
+    file: 'coordinator/write/write-policy.js',
+    find: 'holds(row[2], isKeyed)',
+    replace: 'false',
     test: WITHOUT_MAJORITY,
   },
   {
@@ -76,9 +76,9 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the retry of an addition does not read for its receipt',
     rule: 'idempotent-retries',
-    file: 'coordinator/write/write-machine.js',
-    find: ' || mayRestore(this.task)',
-    replace: '',
+    file: 'coordinator/write/write-policy.js',
+    find: 'holds(row[1], isKeyed)',
+    replace: 'false',
     test: STALE_COORDINATOR,
   },
   {
