@@ -99,6 +99,8 @@ class DeltaBuilder {
   private readonly expiresMs: number | undefined;
   /** When the value of the new entries began. Undefined: at their timestamp, or no entry of it expires. */
   private readonly sinceMs: number | undefined;
+  /** The same for the entries that always record it: see {@link recordsBeginning}. */
+  private readonly beganMs: number | undefined;
   private readonly increments: { readonly by: number; readonly field: number; readonly since: number }[] = [];
   private readonly hashes = new Set<number>();
 
@@ -121,6 +123,8 @@ class DeltaBuilder {
     // The timestamp may be that of the read before the write. An entry that began then would revive the expired value.
     const isLate = beganMs !== undefined && beganMs > timestampMs(ctx.timestamp);
     this.sinceMs = isLate || current.some(({ expiresMs }) => expiresMs !== undefined) ? beganMs : undefined;
+    const recorded = current.filter(({ entry }) => recordsBeginning(type, entry)).map(({ sinceMs }) => sinceMs);
+    this.beganMs = recorded.length === 0 ? this.sinceMs : Math.min(this.sinceMs ?? Infinity, ...recorded);
   }
 
   applyStep(step: Step): void {
@@ -253,7 +257,8 @@ class DeltaBuilder {
 
   private add(entry: CrdtEntry, expiry?: Expiry): Sibling {
     const { timestamp, expiresMs } = expiry ?? { timestamp: this.ctx.timestamp, expiresMs: this.expiresMs };
-    return this.addVersion(encodeEntry(this.type, entry, { timestamp, expiresMs, sinceMs: this.sinceMs }));
+    const sinceMs = recordsBeginning(this.type, entry) ? this.beganMs : this.sinceMs;
+    return this.addVersion(encodeEntry(this.type, entry, { timestamp, expiresMs, sinceMs }));
   }
 
   private addVersion(version: Uint8Array): Sibling {
@@ -263,6 +268,14 @@ class DeltaBuilder {
     return sibling;
   }
 }
+
+/**
+ * Whether the entry records when its value began even if nothing expires. These are the entries that decide the expiry.
+ * An earlier operation with a TTL may still arrive. If that TTL had passed before the latest entry began, the value would
+ * split in two, and its older half would expire (rule expiry-names-beginning).
+ */
+const recordsBeginning = (type: CrdtType, { kind }: CrdtEntry): boolean =>
+  kind === 'expiry' || (kind === 'sum' && type === 'counter');
 
 /** Limits for the expired values of a key: all stay for this long, and older ones up to this size. */
 const EXPIRY_GRACE_MS = 60_000;
