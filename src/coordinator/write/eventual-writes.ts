@@ -13,7 +13,7 @@ import { LWW_FOREVER } from '../../core/versions/kind.ts';
 import { EncodedReceipt } from '../../core/versions/receipt.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { PROOF_DELAY_MS } from '../../replica/expiry/lww-proof.ts';
-import type { WriteToStore } from '../../replica/writes/client-write.ts';
+import type { AttemptKind, WriteToStore } from '../../replica/writes/client-write.ts';
 import type { NewVersions } from '../../replica/writes/new-versions.ts';
 import type { WriteRequest, WriteResult } from '../api.ts';
 import { localZone, ttlMsOf } from '../coordinator-deps.ts';
@@ -133,6 +133,8 @@ export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize
     receipts: opened?.receipts,
     sums: opened?.sums,
     timestamp: undefined,
+    isTimestampFinal: false,
+    attempt: attemptOf(request),
     rank: opened && rankOf(request, opened.timestamp, isLww),
     majorityZone: undefined,
     isBlind: false,
@@ -140,12 +142,31 @@ export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize
   // Returned values may be large: each has a message of its own.
   const isBatched = batchSize > 0 && !returnValue;
   const zone = localZone(deps, view);
-  const isFirstAttempt = request.ageMs === 0;
-  const arrivedAt = isFirstAttempt && !isLww ? deps.hlc.next(NO_TIMESTAMP) : NO_TIMESTAMP;
   const r = readLevelOf(view, request);
   const readAt = opened?.timestamp;
   const policy = policyOf(write, isLww);
-  return { write, policy, view, zone, isBatched, batchSize, isLww, r, isFirstAttempt, arrivedAt, readAt, timeoutMs };
+  let arrivedAt = NO_TIMESTAMP;
+  if (policy.readsForReceipt) arrivedAt = deps.hlc.next(readAt ?? NO_TIMESTAMP);
+  else if (write.attempt === 'first' && !isLww) arrivedAt = deps.hlc.next(NO_TIMESTAMP);
+  return {
+    write,
+    policy,
+    view,
+    zone,
+    isBatched,
+    batchSize,
+    isLww,
+    r,
+    isForwarded: false,
+    arrivedAt,
+    readAt,
+    timeoutMs,
+  };
+}
+
+function attemptOf({ ageMs, idempotencyKey }: WriteRequest): AttemptKind {
+  if (ageMs === 0) return 'first';
+  return ageMs === undefined || idempotencyKey === undefined ? 'unknown' : 'retry';
 }
 
 function openToken(deps: EventualDeps, view: MembershipView, key: ObjectKey, token: string): OpenedContext {

@@ -4,7 +4,7 @@
  * A CRDT operation continues the value that its coordinator holds. If that owner has missed a change of the expiry, the
  * operation would revive an expired value, and no merge could tell. So an owner that may be behind first reads the
  * summaries of a majority, and if they show writes that it lacks, their deltas or the whole key. Any owner does the
- * same before it rejects a write for the key's type, and before an operation that may be a late copy shortens the expiry.
+ * same before it rejects a write for the key's type.
  */
 
 import { StoreError } from '../../contracts/errors.ts';
@@ -13,11 +13,8 @@ import { actorMember } from '../../core/causality/dot.ts';
 import { type DotSet, dotsIn, EMPTY_DOTS, hasFloor, isSubset, subtract } from '../../core/causality/dot-set.ts';
 import type { HintedWrites } from '../../core/causality/hinted-writes.ts';
 import { canMergeDelta } from '../../core/causality/partial-container.ts';
-import { expiryTimeMs } from '../../core/causality/timestamp.ts';
 import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
-import { visibleUntilMs } from '../../core/crdt/crdt-kind.ts';
 import type { NodeId } from '../../core/ids.ts';
-import { lastTimestamp } from '../../core/reduction/reduction.ts';
 import { LWW_FOREVER } from '../../core/versions/kind.ts';
 import { SUSPECT_AFTER_MS } from '../../membership/failure-detection/failure-detector.ts';
 import { FETCH_DELTAS, readDeltasReply, writeDeltasRequest } from '../../replica/messages/fetch-deltas.ts';
@@ -36,7 +33,7 @@ import { policyOf } from './write-policy.ts';
 
 export interface RefreshDeps extends StoreDeps, ReadDeps {}
 
-type RefreshReason = 'may be a late copy' | 'may be behind' | 'wrong type';
+type RefreshReason = 'may be behind' | 'wrong type';
 
 /** The share of a write's time that the refresh may take. Another owner, or the error, gets the rest. */
 const REFRESH_SHARE = 3 / 4;
@@ -57,27 +54,7 @@ export function storeWhenCurrent(
 
 function reasonToRefreshFirst(deps: RefreshDeps, message: StoreMessage): RefreshReason | undefined {
   if (!concernsCrdt(message.write) || message.mode === 'repeat' || !isOwner(deps, message)) return undefined;
-  if (shortensLaterExpiry(deps, message.write)) return 'may be a late copy';
   return mayBeBehind(deps, message) ? 'may be behind' : undefined;
-}
-
-/**
- * Whether the operation would shorten an expiry that is later than its own timestamp. Either its node's clock is behind,
- * or it is the late copy of an operation that another owner has applied. Only the receipt of that one can tell.
- */
-function shortensLaterExpiry({ replicas, peerClocks }: RefreshDeps, write: WriteToStore): boolean {
-  const { timestamp, ttlMs } = write;
-  if (timestamp === undefined || ttlMs === undefined || write.change.kind !== 'operate') return false;
-  if (!policyOf(write, false).isRepeatable) return false;
-  try {
-    const { siblings } = replicas.of(write.partition).container(write.key);
-    const latest = lastTimestamp(siblings);
-    return timestamp <= latest && expiryTimeMs(latest, peerClocks.nowMs(), ttlMs) < visibleUntilMs(siblings);
-  } catch (error) {
-    // The key is damaged. `storeHere` finds that too, and leaves the write to another owner.
-    if (error instanceof StoreError) return false;
-    throw error;
-  }
 }
 
 /** Refreshes at most once for each reason. It takes a listener, so that no other write runs before the replication. */
@@ -164,15 +141,11 @@ async function refresh(
   timeoutMs: number,
   reason: RefreshReason,
 ): Promise<void> {
-  const { clock, replicas, plans } = deps;
+  const { clock, replicas } = deps;
   const { view, write, zone } = message;
   const { partition, key } = write;
   const endMs = clock.monotonicMs() + timeoutMs;
-  const task = { write, zone, r: undefined, policy: policyOf(write, lwwUntil(view.state, key) === LWW_FOREVER) };
-  const machine = new SummaryMachine(task, () => plans.plan(view, partition, write.sloppy));
-  const known = await new Promise<DotSet | undefined>((done, failed) =>
-    drive(deps, { machine, channels, timeoutMs, done, failed }),
-  );
+  const known = message.majorityContext ?? (await readMajorityContext(deps, channels, message, timeoutMs));
   if (known === undefined) return;
   const replica = replicas.of(partition);
   const stored = replica.container(key);
@@ -190,6 +163,18 @@ async function refresh(
   const repair = { epoch: view.epoch, partition, key, writeBack: true, ...missed };
   deps.admit('replicate', repair);
   replicas.merge(repair);
+}
+
+/** Undefined if no majority is in reach. */
+function readMajorityContext(
+  deps: RefreshDeps,
+  channels: WriteChannels,
+  { view, write, zone }: StoreMessage,
+  timeoutMs: number,
+): Promise<DotSet | undefined> {
+  const task = { write, zone, r: undefined, policy: policyOf(write, lwwUntil(view.state, write.key) === LWW_FOREVER) };
+  const machine = new SummaryMachine(task, () => deps.plans.plan(view, write.partition, write.sloppy));
+  return new Promise((done, failed) => drive(deps, { machine, channels, timeoutMs, done, failed }));
 }
 
 /** The deltas of the key's writes among `known` that this node lacks, if the first owner to respond has them all. */

@@ -17,6 +17,14 @@ it.each([
     EncodedReceipt.of({ idempotencyKey: `${i}`, tag: 0, dot: dot('1.1.1'), timestamp: timestampAt(ARRIVAL_MS + ms) }),
   );
   const timestamp = timestampAt(ARRIVAL_MS + 1000);
-  const summary = { context: EMPTY_DOTS, timestamp, receipts, sums: [], hasWrite: false, isPartial: false };
-  expect(isAheadOfRetries({ isFirstAttempt: true, arrivedAt: timestampAt(ARRIVAL_MS) }, summary)).toBe(expected);
+  const summary = {
+    context: EMPTY_DOTS,
+    timestamp,
+    latest: timestamp,
+    receipts,
+    sums: [],
+    hasWrite: false,
+    isPartial: false,
+  };
+  expect(isAheadOfRetries({ write: { attempt: 'first' }, arrivedAt: timestampAt(ARRIVAL_MS) }, summary)).toBe(expected);
 });

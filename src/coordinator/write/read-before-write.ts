@@ -60,17 +60,17 @@ const OVERLAP_MS = 100;
  * the retry's receipt: one with a context that reaches no owner inherits only those of its token.
  */
 export function isAheadOfRetries(
-  { isFirstAttempt, arrivedAt }: Pick<WriteTask, 'isFirstAttempt' | 'arrivedAt'>,
+  { write, arrivedAt }: { readonly write: Pick<WriteToStore, 'attempt'>; readonly arrivedAt: Timestamp },
   { receipts }: KeySummary,
 ): boolean {
-  if (!isFirstAttempt) return false;
+  if (write.attempt !== 'first') return false;
   if (receipts.length <= TOKEN_LATEST_RECEIPTS) return true;
   return receipts.every(({ timestamp }) => timestampMs(timestamp) <= timestampMs(arrivedAt) + OVERLAP_MS);
 }
 
 /** The write after its read. `majorityZone`: where a majority has replied, or `ALL_ZONES`. Undefined if none has. */
 export function withSummary(
-  task: Pick<WriteTask, 'write' | 'policy' | 'isLww' | 'isFirstAttempt' | 'arrivedAt'>,
+  task: Pick<WriteTask, 'write' | 'policy' | 'isLww' | 'arrivedAt'>,
   summary: KeySummary,
   majorityZone: string | undefined,
 ): WriteToStore {
@@ -81,13 +81,24 @@ export function withSummary(
     return withFields(write, { receipts: inherited, timestamp: isLww ? timestamp : write.timestamp });
   }
   // It has read only for its receipt. With that read's context, an increment's response might not cover its own sum.
-  if (!policy.readsFirst && policy.readsForReceipt) return withFields(write, { timestamp });
+  if (!policy.readsFirst && policy.readsForReceipt) return write;
   const { isRanked } = policy;
   // It may be a retry whose receipt the read has missed, so it must neither replace nor outrank any value.
   if (isRanked && majorityZone === undefined && write.idempotencyKey !== undefined && !isAheadOfRetries(task, summary))
     return withFields(write, { context: EMPTY_DOTS, timestamp, rank: LOWEST_RANK, isBlind: true });
   const zone = isRanked ? majorityZone : undefined;
   return withFields(write, { context, timestamp, receipts, sums, isBlind: true, majorityZone: zone });
+}
+
+/**
+ * The timestamp of an operation that has read for its receipt (rule final-timestamps). It exceeds every entry that the
+ * read has shown.
+ *
+ * If a majority lacks the receipt, no other attempt was acknowledged before the read, so its timestamp precedes all that
+ * follows such an acknowledgement. A minority proves nothing, and the operation may have waited long for more replies.
+ */
+export function finalTimestamp(arrivedAt: Timestamp, summary: KeySummary, hasMajority: boolean): Timestamp {
+  return Math.max(arrivedAt, hasMajority ? summary.timestamp : summary.latest + 1) as Timestamp;
 }
 
 /** Every write has all fields from the start, so a copy keeps its hidden class in V8, and its users stay fast. */

@@ -1,6 +1,7 @@
 import { type ErrorDetails, StoreError } from '../../contracts/errors.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import type { NodeId } from '../../core/ids.ts';
+import { isRejection, Rejection } from '../../rpc/transport/rejection.ts';
 import type { Failure } from '../driver/machine.ts';
 import { failureReason, isOwner, type RequestPlan } from '../routing/request-plan.ts';
 
@@ -26,6 +27,10 @@ export class StoreAttempts {
 
   asked(node: NodeId): void {
     this.attempts.push({ node, failure: undefined });
+  }
+
+  wasAsked(node: NodeId): boolean {
+    return this.find(node) !== undefined;
   }
 
   failed(node: NodeId, failure: Failure): void {
@@ -63,6 +68,16 @@ export class StoreAttempts {
     if (lost !== undefined) detail = `the coordinating node ${lost.node} was lost`;
     if (silent.length > 0) detail = `no response from the coordinating node ${silent[0]} in time`;
     return new StoreError('quorum-not-met', detail, { ...details, failed, pending: silent, outcome: 'unknown' });
+  }
+
+  /**
+   * The error for the node that has forwarded the write to `self`. If no coordinator has decided it, and nothing was
+   * stored, that node may try another one.
+   */
+  errorForForwarder(self: NodeId, error: StoreError): StoreError {
+    if (this.decision !== undefined || error.details.outcome !== 'not_applied') return error;
+    const { code = 'not-ready', reason = error.message } = this.find(self)?.failure ?? {};
+    return new Rejection(isRejection(code) ? code : 'not-ready', reason);
   }
 
   /** Reports a full disk, overload or clock skew if a node gave that reason: a retry may succeed soon. */

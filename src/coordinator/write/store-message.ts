@@ -15,22 +15,10 @@ import { LEVEL_WORDS, type QuorumLevel } from '../../core/quorum/quorum-spec.ts'
 import { CRDT_TYPES, type CrdtType } from '../../core/versions/version.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { readAddress, writeAddress } from '../../replica/messages/key-address.ts';
-import type { ForwardedWrite } from '../../replica/writes/client-write.ts';
-import type { RequestHandler } from '../../rpc/incoming.ts';
+import { ATTEMPT_KINDS, type ForwardedWrite } from '../../replica/writes/client-write.ts';
 import { defineMethod } from '../../rpc/method.ts';
-import { drive } from '../driver/driver.ts';
-import { coordinatorHandler, FAILED, readForwardedError, readTimings, writeTimings } from '../forwarded-messages.ts';
-import { requireKnownQuorum } from '../routing/request-plan.ts';
-import { type RefreshDeps, storeWhenCurrent } from './key-refresh.ts';
-import { ReplicationMachine } from './replication-machine.ts';
-import type { StoreReply } from './store-here.ts';
-import {
-  type AppliedWrite,
-  STORE_MODES,
-  type StoreMessage,
-  type WriteChannels,
-  type WriteReply,
-} from './write-messages.ts';
+import { FAILED, readForwardedError, readTimings, writeTimings } from '../forwarded-messages.ts';
+import { type AppliedWrite, STORE_MODES, type StoreMessage, type WriteReply } from './write-messages.ts';
 
 export const STORE = defineMethod('store', 38, {
   batchId: 39,
@@ -39,52 +27,30 @@ export const STORE = defineMethod('store', 38, {
   keyOf: (body) => readStoreRequest(body).write,
 });
 
-/** Coordinates writes that other nodes have forwarded. They are never forwarded again. */
-export function storeHandler(deps: RefreshDeps, channels: WriteChannels): RequestHandler {
-  return coordinatorHandler<AppliedWrite | KeySummary>(deps, (body, view, from) => {
-    const { write, mode } = readStoreRequest(body);
-    const isFallback = write.sloppy && !view.owns(deps.self, write.partition);
-    deps.replicas.ownership.check(write, isFallback ? 'fallback' : 'owner');
-    requireKnownQuorum(view, { total: write.w, owners: write.pw });
-    const zone = view.member(from)?.zone ?? '';
-    const message: StoreMessage = { kind: 'store', write, mode, view, zone, isBatched: false };
-    return {
-      begin(timeoutMs, { done, failed }) {
-        const endMs = deps.clock.monotonicMs() + timeoutMs;
-        const replicate = (reply: StoreReply): void => {
-          if (reply.kind === 'summary') return done(reply.summary);
-          const machine = new ReplicationMachine(message, reply, 0);
-          drive(deps, { machine, channels, timeoutMs: Math.max(0, endMs - deps.clock.monotonicMs()), done, failed });
-        };
-        try {
-          storeWhenCurrent(deps, channels, message, timeoutMs, { done: replicate, failed });
-        } catch (error) {
-          failed(error);
-        }
-      },
-      writeOutcome: (out, outcome) =>
-        'quorum' in outcome
-          ? writeApplied(out, view, outcome, write.returnValue)
-          : writeSummary(out.u8(OBJECTION), outcome),
-    };
-  });
-}
+/** The second field has the kind of the attempt, the mode, and one bit for a blind write. */
+const ATTEMPT_SHIFT = 3;
 
-export function writeStoreRequest(out: ByteWriter, { write, mode }: StoreMessage): void {
+/**
+ * `withAttempt`: only since folder format 8. Without it, every write passes for a first attempt, so the node that forwards
+ * an operation must read for its receipt itself.
+ */
+export function writeStoreRequest(out: ByteWriter, { write, mode }: StoreMessage, withAttempt: boolean): void {
   const { epoch, timestamp = NO_TIMESTAMP, rank = NO_TIMESTAMP, majorityZone = '', isBlind = false } = write;
-  out.varint(epoch).u8(2 * STORE_MODES.indexOf(mode) + Number(isBlind));
+  const attempt = withAttempt ? ATTEMPT_KINDS.indexOf(write.attempt ?? 'unknown') : 0;
+  out.varint(epoch).u8((attempt << ATTEMPT_SHIFT) | (STORE_MODES.indexOf(mode) << 1) | Number(isBlind));
   writeForwardedWrite(out.varint(timestamp).varint(rank).string(majorityZone), write);
 }
 
 /** The value is a view into the source. Errors: DecodeError. */
-function readStoreRequest(source: ByteReader): Pick<StoreMessage, 'write' | 'mode'> {
+export function readStoreRequest(source: ByteReader): Pick<StoreMessage, 'write' | 'mode'> {
   source.varint();
   const code = source.u8();
-  const mode = STORE_MODES[code >> 1];
-  if (mode === undefined) throw new DecodeError('a write in an unknown mode');
+  const mode = STORE_MODES[(code % (1 << ATTEMPT_SHIFT)) >> 1];
+  const attempt = ATTEMPT_KINDS[code >> ATTEMPT_SHIFT];
+  if (mode === undefined || attempt === undefined) throw new DecodeError('a write in an unknown mode');
   const timestamp = (source.varint() || undefined) as Timestamp | undefined;
   const rank = (source.varint() || undefined) as Timestamp | undefined;
-  const fixed = { timestamp, rank, majorityZone: source.string() || undefined, isBlind: code % 2 === 1 };
+  const fixed = { timestamp, attempt, rank, majorityZone: source.string() || undefined, isBlind: code % 2 === 1 };
   return { write: Object.assign(readForwardedWrite(source), fixed), mode };
 }
 
@@ -92,6 +58,8 @@ function readStoreRequest(source: ByteReader): Pick<StoreMessage, 'write' | 'mod
 const DONE = 0;
 const DONE_WITH_SUMS = 2;
 const OBJECTION = 3;
+
+export const writeObjection = (out: ByteWriter, summary: KeySummary): void => writeSummary(out.u8(OBJECTION), summary);
 
 export function writeApplied(out: ByteWriter, view: MembershipView, applied: AppliedWrite, withValue: boolean): void {
   const hasSums = applied.sums.length > 0;

@@ -56,6 +56,7 @@ class Put {
       {
         self,
         plans,
+        folder: { hasLatestFormat: true },
         hlc: { next: () => OWN_TIMESTAMP },
         summaries: { timestampAfter: () => OWN_TIMESTAMP },
         unique: () => 'name',
@@ -66,7 +67,7 @@ class Put {
         view,
         zone: first?.zone ?? '',
         isBatched: false,
-        isFirstAttempt: false,
+        isForwarded: false,
         arrivedAt: NO_TIMESTAMP,
         batchSize: 0,
         isLww,
@@ -87,6 +88,7 @@ class Put {
     const summary = {
       context,
       timestamp: time as Timestamp,
+      latest: NO_TIMESTAMP,
       receipts: [],
       sums: [],
       hasWrite: false,

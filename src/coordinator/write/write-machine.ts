@@ -1,4 +1,5 @@
 import { type ErrorDetails, StoreError } from '../../contracts/errors.ts';
+import type { DotSet } from '../../core/causality/dot-set.ts';
 import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
 import type { KeySummary } from '../../core/contexts/key-summary.ts';
 import { forwardedName } from '../../core/idempotency/forwarded-name.ts';
@@ -6,12 +7,13 @@ import type { NodeId } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
 import { requiredBy } from '../../core/quorum/quorum-spec.ts';
 import { ALL_ZONES } from '../../core/versions/version.ts';
+import type { DataFolder } from '../../membership/joining/data-folder.ts';
 import type { HybridClock } from '../../replica/hybrid-clock.ts';
 import type { KeySummaries } from '../../replica/messages/key-summaries.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
-import { type Failed, type Machine, NO_EFFECTS, type Replied } from '../driver/machine.ts';
+import { type Failed, type Failure, type Machine, NO_EFFECTS, type Replied } from '../driver/machine.ts';
 import { type RequestPlan, type RequestPlans, requirementsOf } from '../routing/request-plan.ts';
-import { isAheadOfRetries, mayLackReceipts, withFields, withSummary } from './read-before-write.ts';
+import { finalTimestamp, isAheadOfRetries, mayLackReceipts, withFields, withSummary } from './read-before-write.ts';
 import { ReplicationMachine } from './replication-machine.ts';
 import { StoreAttempts } from './store-attempts.ts';
 import { majorityFor, SummaryRead } from './summary-read.ts';
@@ -24,12 +26,14 @@ import type {
   WriteReply,
   WriteTask,
 } from './write-messages.ts';
+import { policyOf } from './write-policy.ts';
 
 /** What the machine may ask of its node. */
 export interface WriteQueries {
   readonly self: NodeId;
   readonly plans: Pick<RequestPlans, 'plan'>;
   readonly hlc: Pick<HybridClock, 'next'>;
+  readonly folder: Pick<DataFolder, 'hasLatestFormat'>;
   readonly summaries: Pick<KeySummaries, 'timestampAfter'>;
   /** Returns a text that no node has returned before. */
   readonly unique: () => string;
@@ -43,8 +47,16 @@ type State =
 
 const ENDED: State = { name: 'ended' };
 
+const TOO_FEW_OWNERS: Failure = {
+  reason: 'too few owners are reachable',
+  code: 'not-ready',
+  mayHaveBegun: false,
+  error: undefined,
+};
+
 /**
- * A PUT, DELETE or CRDT operation at the node that has received it. Its states, and the modes in which it stores:
+ * A PUT, DELETE or CRDT operation at the node that has received it, or a forwarded operation that reads for its receipt.
+ * Its states, and the modes in which it stores:
  *
  * ```
  * blind write     reading -> (confirming) -> storing final     -> replicating if this node stores it, else ended
@@ -56,7 +68,8 @@ const ENDED: State = { name: 'ended' };
  *
  * - `reading`: a write that replaces values which its client has not read takes its context and timestamp from a
  *   majority's summaries, as in ABD, or from as many as its `r` says (rule read-before-write). A summary with its receipt
- *   shows that it is a retry.
+ *   shows that it is a retry. An operation with an `Idempotency-Key` reads at the node that stores it, and takes its
+ *   timestamp from there (rule final-timestamps).
  * - `confirming`: a write with an `Idempotency-Key` reads once more, for its receipt alone (rule idempotent-retries).
  *   Its first attempt may have reached a majority between two replies, and the later reply may show a write that has
  *   followed that attempt. Stored again, the retry would replace that write.
@@ -71,8 +84,10 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   /** The client's write, with the context, timestamp and idempotency key that it has been given since. */
   write: WriteToStore;
   private attempts = new StoreAttempts();
-  /** The write must pass `confirming` before it is forwarded: see {@link WriteMachine.onMajority}. */
-  private needsConfirmation = false;
+  /** How many other nodes have replied to a read that found no receipt: see {@link WriteMachine.mustConfirm}. */
+  private unconfirmedReplies = 0;
+  /** The merged context of the majority that an operation has read for its receipt. */
+  private majorityContext: DotSet | undefined;
   /** An LWW write took so long to travel that its timestamp was too old. One owner stamps it on arrival instead. */
   private isStampedByOwner = false;
   /** The write's `r` has asked for less than a majority. */
@@ -107,9 +122,10 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   }
 
   private start(): WriteEffects {
-    const { policy, isFirstAttempt } = this.task;
-    const reads = policy.readsFirst || (policy.readsForReceipt && !isFirstAttempt);
-    return reads ? this.readSummaries('reading') : this.store('tentative');
+    const { policy, write } = this.task;
+    // An owner with the previous release does not read for a forwarded operation.
+    const readsForOwner = policy.readsForReceipt && write.attempt !== 'first' && !this.queries.folder.hasLatestFormat;
+    return policy.readsFirst || readsForOwner ? this.readSummaries('reading') : this.store('tentative');
   }
 
   private onReply({ from, message, reply, ms }: Replied<WriteMessage, WriteReply>): WriteEffects {
@@ -189,24 +205,42 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
       case 'minority':
         return this.onMinority(read);
       case 'failed':
-        return this.fail();
+        return this.task.policy.readsForReceipt && this.attempts.silent.length > 0 ? this.awaitOthers() : this.fail();
     }
   }
 
-  /**
-   * A possible retry must be confirmed: every node but the last to reply must be asked for the receipt again. If that
-   * leaves only this node, its replica checks the receipt as it stores the write, so only a forward needs another read.
-   */
+  /** This node was a hedge, and cannot store the operation. The coordinators that were asked before still may. */
+  private awaitOthers(): WriteEffects {
+    const { self } = this.queries;
+    this.attempts.asked(self);
+    this.attempts.failed(self, TOO_FEW_OWNERS);
+    return this.store('final');
+  }
+
   private onMajority(read: SummaryRead): WriteEffects {
     const { write, view, zone, policy } = this.task;
     const { summary, wanted: majority } = read;
     this.adopt(summary, majority.of.length === view.servingOwnersOf(write.partition).length ? ALL_ZONES : zone);
-    this.needsConfirmation = policy.mayBeRetry && majority.total > 1;
-    return this.needsConfirmation && read.remoteReplies(this.queries.self) > 1 ? this.confirm() : this.store('final');
+    if (policy.readsForReceipt) this.majorityContext = summary.context;
+    if ((policy.mayBeRetry || policy.readsForReceipt) && majority.total > 1)
+      this.unconfirmedReplies = read.remoteReplies(this.queries.self);
+    return this.store('final');
+  }
+
+  /**
+   * A possible retry must be confirmed: every node but the last to reply must be asked for the receipt again. If that
+   * leaves only this node, its replica checks the receipt as it stores the write. If the coordinator of a forwarded
+   * operation reads for the receipt, that is the confirmation.
+   */
+  private mustConfirm(isLocal: boolean): boolean {
+    const { policy, isLww } = this.task;
+    if (isLocal) return this.unconfirmedReplies > 1;
+    if (this.unconfirmedReplies === 0 || !policy.mayBeRetry) return false;
+    return !this.queries.folder.hasLatestFormat || !policyOf(this.write, isLww).readsForReceipt;
   }
 
   private confirm(): WriteEffects {
-    this.needsConfirmation = false;
+    this.unconfirmedReplies = 0;
     return this.readSummaries('confirming');
   }
 
@@ -227,11 +261,16 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
 
   /**
    * A tentative copy that was forwarded before the read may have been stored. All copies must have the same context and
-   * timestamp (rule hedge-same-write), so the write then takes only the receipts.
+   * timestamp (rule hedge-same-write), so the write then takes only the receipts. An operation is the exception: the
+   * timestamp of each copy is that of its coordinator's read.
    */
   private adopt(summary: KeySummary, majorityZone: string | undefined): void {
+    const { policy, arrivedAt } = this.task;
     const write = withSummary(this.task, summary, majorityZone);
     this.write = this.attempts.mayHaveStored ? withFields(this.write, { receipts: write.receipts }) : write;
+    if (!policy.readsForReceipt) return;
+    const timestamp = finalTimestamp(arrivedAt, summary, majorityZone !== undefined);
+    this.write = withFields(this.write, { timestamp, isTimestampFinal: true });
   }
 
   /** An owner has found that a write which has read nothing would lose receipts, or lose to an earlier LWW write. */
@@ -246,29 +285,35 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   }
 
   private hedgeStore(mode: StoreMessage['mode']): WriteEffects {
-    const to = this.isHedged && this.attempts.silent.length > 0 ? this.nextCoordinator() : undefined;
+    const to = this.isHedged && this.attempts.silent.length > 0 ? this.nextCoordinator(mode) : undefined;
     if (to === undefined) return NO_EFFECTS;
     this.hedges++;
     return this.store(mode, to);
   }
 
-  private store(mode: StoreMessage['mode'], to = this.nextCoordinator()): WriteEffects {
-    const { view, zone, isBatched } = this.task;
+  private store(mode: StoreMessage['mode'], to = this.nextCoordinator(mode)): WriteEffects {
+    const { view, zone, isBatched, policy } = this.task;
     this.state = { name: 'storing', mode };
     if (to === undefined) return this.attempts.silent.length > 0 ? NO_EFFECTS : this.fail();
-    const isForwarded = to !== this.queries.self;
-    if (isForwarded && this.needsConfirmation && mode === 'final') return this.confirm();
-    if (isForwarded) this.write = this.forwarded();
+    const isLocal = to === this.queries.self;
+    if (mode !== 'repeat' && isLocal && policy.readsForReceipt && !this.write.isTimestampFinal)
+      return this.readSummaries('reading');
+    if (mode === 'final' && this.mustConfirm(isLocal)) return this.confirm();
+    if (!isLocal) this.write = this.forwarded();
     this.attempts.asked(to);
-    const message: StoreMessage = { kind: 'store', write: this.write, mode, view, zone, isBatched };
+    const { write, majorityContext } = this;
+    const message: StoreMessage = { kind: 'store', write, mode, view, zone, isBatched, majorityContext };
     const send = { kind: 'send', to, message } as const;
     // An increment that two owners store leaves receipts that stay long after their expiry.
-    const isCostly = this.write.change.kind === 'operate' && this.write.change.operation.type === 'counter';
-    return isForwarded ? [send, { kind: 'hedge', message, earlier: this.hedges, isCostly }] : [send];
+    const isCostly = write.change.kind === 'operate' && write.change.operation.type === 'counter';
+    return isLocal ? [send] : [send, { kind: 'hedge', message, earlier: this.hedges, isCostly }];
   }
 
-  private nextCoordinator(): NodeId | undefined {
+  /** A write that was forwarded to this node goes on only to one that has its receipt, which stores nothing new. */
+  private nextCoordinator(mode: StoreMessage['mode']): NodeId | undefined {
     const { attempts, write } = this;
+    const { self } = this.queries;
+    if (this.task.isForwarded && mode !== 'repeat') return attempts.wasAsked(self) ? undefined : self;
     if (attempts.decision !== undefined || (!this.isRepeatable && attempts.mayHaveStored)) return undefined;
     return attempts.next(this.writePlan, this.task.view.servingOwnersOf(write.partition));
   }
@@ -280,7 +325,8 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
    */
   private forwarded(): WriteToStore {
     const { write, queries } = this;
-    const { policy, readAt = NO_TIMESTAMP, timeoutMs } = this.task;
+    const { policy, arrivedAt, readAt = NO_TIMESTAMP, timeoutMs } = this.task;
+    if (policy.readsForReceipt) return withFields(write, { timestamp: write.timestamp ?? arrivedAt });
     if (!this.isRepeatable) return write;
     // Under LWW, `timestampAfter` may be far in the past. An owner rejects that in a put, but not in an operation.
     if (write.change.kind === 'operate')
@@ -305,18 +351,23 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   }
 
   private fail(): WriteEffects {
+    const { attempts, task, queries } = this;
+    const error = this.error();
+    this.state = ENDED;
+    return [{ kind: 'fail', error: task.isForwarded ? attempts.errorForForwarder(queries.self, error) : error }];
+  }
+
+  private error(): StoreError {
     const { state, attempts } = this;
     const { epoch } = this.task.view;
     const details: ErrorDetails = { required: requiredBy(this.quorum), acked: [], retryable: true, epoch };
-    this.state = ENDED;
     if (!('read' in state) || attempts.mayHaveStored) {
       const isRepeat = state.name === 'storing' && state.mode === 'repeat';
-      return [{ kind: 'fail', error: attempts.error(this.writePlan, isRepeat, details) }];
+      return attempts.error(this.writePlan, isRepeat, details);
     }
     const problem = state.read.outcome() === 'failed' ? 'are reachable' : 'have responded in time';
     const all = { ...details, ...state.read.shortfall(), outcome: 'not_applied' } as const;
-    const error = new StoreError('quorum-impossible', `too few owners ${problem}; nothing was stored`, all);
-    return [{ kind: 'fail', error }];
+    return new StoreError('quorum-impossible', `too few owners ${problem}; nothing was stored`, all);
   }
 
   /** The running read, unless the message is of an earlier one. */

@@ -31,9 +31,9 @@ export interface WriteTask extends Pick<StoreMessage, 'write' | 'view' | 'zone' 
   readonly isLww: boolean;
   /** The quorum of the read before the write, if the client or the bucket has chosen one. */
   readonly r: QuorumLevel | undefined;
-  /** The client has marked the write: no earlier attempt with its `Idempotency-Key` can have been applied. */
-  readonly isFirstAttempt: boolean;
-  /** The timestamp at which a first attempt has reached this node. Not needed under LWW. */
+  /** Another node has received the write, and asks this one to coordinate it. */
+  readonly isForwarded: boolean;
+  /** When the write has reached the cluster. Only for first attempts, except under LWW, and if it reads for its receipt. */
   readonly arrivedAt: Timestamp;
   /** The timestamp in the client's `Causal-Context`. */
   readonly readAt: Timestamp | undefined;
@@ -85,6 +85,8 @@ export interface StoreMessage {
   readonly zone: string;
   /** Whether the write may share its messages with others of a batch. */
   readonly isBatched: boolean;
+  /** Only to this node: the merged context of a majority, if it has just read that for an operation. */
+  readonly majorityContext?: DotSet | undefined;
 }
 
 export type WriteReply =

@@ -12,8 +12,8 @@ export interface WritePolicy {
   /** That read must also find out whether the write was applied before (rule idempotent-retries). */
   readonly mayBeRetry: boolean;
   /**
-   * The write is an operation on a CRDT that looks for its receipt. Applied again, it would restore what was removed
-   * since, or an earlier expiry.
+   * The node that stores this operation on a CRDT first reads a majority for its receipt, and fixes its timestamp (rule
+   * final-timestamps). Even a first attempt may begin after its retry, and would restore an earlier expiry or value.
    */
   readonly readsForReceipt: boolean;
   /** The write removes only what its read has found, so it has no effect unless that read reaches an owner. */
@@ -41,6 +41,7 @@ const TABLE = {
   'delete or touch':            ['never',    'never',     'never',     'always',   'never'],
   'blind LWW delete':           ['always',   'never',     'never',     'always',   'never'],
   'LWW write':                  ['keyed',    'never',     'never',     'always',   'never'],
+  'plain increment':            ['never',    'never',     'never',     'keyed',    'never'],
   'increment':                  ['never',    'keyed',     'never',     'keyed',    'never'],
   'blind removal':              ['always',   'keyed',     'always',    'keyed',    'never'],
   'removal':                    ['never',    'never',     'never',     'keyed',    'never'],
@@ -77,14 +78,23 @@ function kindOf(write: WriteToStore, isLww: boolean): WriteKind {
   return isBlind && change.kind === 'delete' ? 'blind delete' : 'delete or touch';
 }
 
-function kindOfOperation(operation: Operation, { context, ttlMs }: WriteToStore): WriteKind {
+function kindOfOperation(operation: Operation, write: WriteToStore): WriteKind {
+  const { context, ttlMs } = write;
   const { type, steps } = operation;
   if (onlyRemoves(operation)) {
     if (context === undefined) return 'blind removal';
     return ttlMs === undefined ? 'removal' : 'removal with a TTL';
   }
-  if (type === 'counter') return 'increment';
+  if (type === 'counter') return ttlMs === undefined && prefersOneRoundTrip(write) ? 'plain increment' : 'increment';
   if (context !== undefined) return 'update';
   if (steps.some(({ kind }) => kind === 'remove')) return 'blind update that removes';
   return steps.some(({ kind }) => kind === 'assign') ? 'blind update that assigns' : 'update';
+}
+
+/**
+ * Whether the increment is a first attempt, or its client has chosen latency and does not say that it retries. Without a
+ * TTL, a duplicate loses nothing: its amount is subtracted. It can only remove an expiry, or restore a counter as 0.
+ */
+function prefersOneRoundTrip({ attempt, w }: WriteToStore): boolean {
+  return attempt === 'first' || (attempt !== 'retry' && (w === 1 || w === 'one'));
 }

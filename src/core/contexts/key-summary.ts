@@ -14,6 +14,8 @@ export interface KeySummary extends ContextFacts {
   readonly context: DotSet;
   /** New, and later than all that the node has seen. */
   readonly timestamp: Timestamp;
+  /** No version of the key has a later timestamp. If a message omits it, `timestamp` stands in for it. */
+  readonly latest: Timestamp;
   /** The node has the receipt of the write in question. */
   readonly hasWrite: boolean;
   /** The node has lost data, so there may be more. It does not count towards a majority. */
@@ -25,6 +27,7 @@ export function mergeSummaries(a: KeySummary, b: KeySummary): KeySummary {
   return {
     context: union(a.context, b.context),
     timestamp: Math.max(a.timestamp, b.timestamp) as Timestamp,
+    latest: Math.max(a.latest, b.latest) as Timestamp,
     receipts: addsNoReceipts ? a.receipts : latestReceipts([a.receipts, b.receipts]),
     sums: b.sums.length === 0 ? a.sums : new LatestStates([...a.sums, ...b.sums]).all,
     hasWrite: a.hasWrite || b.hasWrite,
@@ -35,22 +38,28 @@ export function mergeSummaries(a: KeySummary, b: KeySummary): KeySummary {
 const HAS_WRITE = 1;
 const IS_PARTIAL = 2;
 const HAS_FACTS = 4;
+/** Since folder format 8. */
+const HAS_LATEST = 8;
 
-export function writeSummary(out: ByteWriter, summary: KeySummary): void {
+export function writeSummary(out: ByteWriter, summary: KeySummary, withLatest = false): void {
   const hasFacts = summary.receipts.length + summary.sums.length > 0;
-  out.u8((summary.hasWrite ? HAS_WRITE : 0) | (summary.isPartial ? IS_PARTIAL : 0) | (hasFacts ? HAS_FACTS : 0));
-  writeDotSet(out.varint(summary.timestamp), summary.context);
+  const flags = (summary.hasWrite ? HAS_WRITE : 0) | (summary.isPartial ? IS_PARTIAL : 0);
+  out.u8(flags | (hasFacts ? HAS_FACTS : 0) | (withLatest ? HAS_LATEST : 0)).varint(summary.timestamp);
+  if (withLatest) out.varint(summary.latest);
+  writeDotSet(out, summary.context);
   if (hasFacts) writeFacts(out, summary);
 }
 
 /** Errors: DecodeError. */
 export function readSummary(source: ByteReader): KeySummary {
   const flags = source.u8();
-  if (flags > (HAS_WRITE | IS_PARTIAL | HAS_FACTS)) throw new DecodeError(`a summary with the flags ${flags}`);
+  if (flags > (HAS_WRITE | IS_PARTIAL | HAS_FACTS | HAS_LATEST))
+    throw new DecodeError(`a summary with the flags ${flags}`);
   const timestamp = source.varint() as Timestamp;
+  const latest = (flags & HAS_LATEST) === 0 ? timestamp : (source.varint() as Timestamp);
   const context = readDotSet(source);
   const { receipts, sums } = (flags & HAS_FACTS) === 0 ? NO_FACTS : readFacts(source);
   source.end();
   const [hasWrite, isPartial] = [(flags & HAS_WRITE) !== 0, (flags & IS_PARTIAL) !== 0];
-  return { context, timestamp, receipts, sums, hasWrite, isPartial };
+  return { context, timestamp, latest, receipts, sums, hasWrite, isPartial };
 }

@@ -28,6 +28,7 @@ import { incrementedSum, type RemovalContext, removedSums, statesRemoved, sumOf 
 export interface OperationContext extends RemovalContext {
   /** The dot of the first new entry; those of the others follow it. */
   readonly dot: Dot;
+  /** Entries with a later one are concurrent: the operation replaces none of them. */
   readonly timestamp: Timestamp;
   readonly nowMs: number;
   /** Infinite: never. Undefined: the same, except that a removal keeps the value's expiry. */
@@ -134,11 +135,11 @@ class DeltaBuilder {
       case 'increment':
         return this.increment(step);
       case 'add':
-        for (const one of this.ofKind(step.field, 'member').withMember(step.member)) this.cover(one);
+        this.replace(this.ofKind(step.field, 'member').withMember(step.member));
         this.add({ kind: 'member', field: step.field, member: step.member });
         return;
       case 'assign':
-        for (const one of this.ofKind(step.field, 'register').entries) this.cover(one);
+        this.replace(this.ofKind(step.field, 'register').entries);
         this.add({ kind: 'register', field: step.field, json: step.json });
         return;
       default:
@@ -152,8 +153,9 @@ class DeltaBuilder {
     const keepsExpiry = isRemoval && expiresMs === undefined;
     if (this.type === 'counter' || (keepsExpiry && this.covered.length + this.added.length === 0)) return;
     const expiry = keepsExpiry ? expiryToCopy(this.current) : { timestamp, expiresMs: this.expiresMs };
-    if (expiry === undefined) return;
-    for (const { entry, sibling } of this.current) if (entry.kind === 'expiry') this.covered.push(sibling.dot);
+    const earlier = this.current.filter(({ entry }) => entry.kind === 'expiry');
+    if (expiry === undefined || earlier.some((one) => this.isLater(one))) return;
+    for (const { sibling } of earlier) this.covered.push(sibling.dot);
     this.add({ kind: 'expiry', field: '' }, expiry);
   }
 
@@ -168,7 +170,8 @@ class DeltaBuilder {
     );
     if (open !== undefined) this.covered.push(open.sibling.dot);
     const list = (open?.list ?? ReceiptList.EMPTY).plus(this.newReceipts(receipt));
-    this.addVersion(receiptsVersion(list, timestamp, Math.max(receipt.expiresMs, open?.expiresMs ?? 0)));
+    const latest = Math.max(timestamp, open?.timestamp ?? timestamp) as Timestamp;
+    this.addVersion(receiptsVersion(list, latest, Math.max(receipt.expiresMs, open?.expiresMs ?? 0)));
   }
 
   private newReceipts({ fingerprint, digest }: NewReceipt): Parameters<ReceiptList['plus']>[0] {
@@ -224,7 +227,8 @@ class DeltaBuilder {
     this.hashes.add(hash);
     const entry = incrementedSum(mine, { field, by, dot: first }, this.before.receipts);
     this.increments.push({ by, field: hash, since: entry.since });
-    const sibling = this.add(entry);
+    // A sum that a later operation has written keeps the expiry that this has set.
+    const sibling = this.add(entry, latestOf(mine.filter((one) => this.isLater(one))));
     if (context === undefined || mine.every((one) => hasDot(context, one.sibling.dot)))
       this.counted.push(ownState(sibling.dot, entry), ...entry.others);
     else this.unseen.push(sibling.dot);
@@ -246,6 +250,14 @@ class DeltaBuilder {
     if (other === undefined || other === kind) return field;
     const message = `the field ${JSON.stringify(name)} holds a ${NAMES[other]}, not a ${NAMES[kind]}`;
     throw new OperationRejection('wrong-type', message);
+  }
+
+  private replace(entries: readonly DecodedEntry[]): void {
+    for (const one of entries) if (!this.isLater(one)) this.cover(one);
+  }
+
+  private isLater({ timestamp }: DecodedEntry): boolean {
+    return timestamp > this.ctx.timestamp;
   }
 
   private cover(one: DecodedEntry): void {

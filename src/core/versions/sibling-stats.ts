@@ -6,6 +6,7 @@ import {
   type Siblings,
   spliced,
 } from '../causality/sibling-list.ts';
+import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
 import {
   hasCrdtEntries,
   isCollectable,
@@ -14,7 +15,7 @@ import {
   isReceiptPage,
   isRemoval,
 } from './encoded-version.ts';
-import { contentBytesOf } from './version.ts';
+import { contentBytesOf, timestampOf } from './version.ts';
 
 export interface SiblingStats {
   /** The number of siblings that are not CRDT entries. */
@@ -27,6 +28,8 @@ export interface SiblingStats {
   readonly bytes: number;
   /** The size of the sums, members and registers of CRDTs. */
   readonly crdtBytes: number;
+  /** No CRDT entry has a later timestamp. In a long list, it may be that of an entry which has gone. */
+  readonly crdtTimestamp: Timestamp;
 }
 
 const cache = new WeakMap<Siblings, SiblingStats>();
@@ -53,6 +56,7 @@ function knownStats(siblings: Siblings): SiblingStats | undefined {
     bookkeeping: spliced(stats.bookkeeping, less.bookkeeping, more.bookkeeping),
     bytes: stats.bytes - less.bytes + more.bytes,
     crdtBytes: stats.crdtBytes - less.crdtBytes + more.crdtBytes,
+    crdtTimestamp: Math.max(stats.crdtTimestamp, more.crdtTimestamp) as Timestamp,
   };
 }
 
@@ -78,12 +82,16 @@ function computeStats(siblings: Siblings): SiblingStats {
   let values = 0;
   let bytes = 0;
   let crdtBytes = 0;
+  let crdtTimestamp = NO_TIMESTAMP;
   let collectable: Sibling[] | undefined;
   let bookkeeping: Sibling[] | undefined;
   for (const sibling of siblings) {
     const { version } = sibling;
     if (!isCrdtEntry(version)) values++;
-    else if (isCrdtContentAt(version, 0)) crdtBytes += version.length;
+    else {
+      if (isCrdtContentAt(version, 0)) crdtBytes += version.length;
+      crdtTimestamp = Math.max(crdtTimestamp, timestampOf(version)) as Timestamp;
+    }
     if (isCollectable(version)) {
       collectable ??= [];
       collectable.push(sibling);
@@ -94,5 +102,12 @@ function computeStats(siblings: Siblings): SiblingStats {
     }
     bytes += version.length;
   }
-  return { values, collectable: collectable ?? NO_SIBLINGS, bookkeeping: bookkeeping ?? NO_SIBLINGS, bytes, crdtBytes };
+  return {
+    values,
+    collectable: collectable ?? NO_SIBLINGS,
+    bookkeeping: bookkeeping ?? NO_SIBLINGS,
+    bytes,
+    crdtBytes,
+    crdtTimestamp,
+  };
 }

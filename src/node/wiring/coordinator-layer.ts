@@ -8,7 +8,8 @@ import { RequestLatencies } from '../../coordinator/routing/request-latencies.ts
 import { RequestPlans } from '../../coordinator/routing/request-plan.ts';
 import { SlowLog } from '../../coordinator/slow-log.ts';
 import type { EventualDeps } from '../../coordinator/write/eventual-writes.ts';
-import { STORE, storeHandler } from '../../coordinator/write/store-message.ts';
+import { storeHandler } from '../../coordinator/write/store-handler.ts';
+import { STORE } from '../../coordinator/write/store-message.ts';
 import { TouchedBuckets } from '../../coordinator/write/touched-buckets.ts';
 import { writeChannels } from '../../coordinator/write/write-channels.ts';
 import type { TokenMac } from '../../core/contexts/context-token.ts';
@@ -43,7 +44,7 @@ export function createCoordinatorLayer(base: NodeBase, replica: ReplicaLayer, ca
     touchedBuckets: new TouchedBuckets(base.membership),
     counts: { unchecked: 0, hedged: 0 },
   };
-  calls.serve(STORE, storeHandler(storing, eventual.writeChannels));
+  calls.serve(STORE, storeHandler(eventual));
   return { deps, ownerQueries: new OwnerQueries(deps), eventual, readRepairs, distances };
 }
 

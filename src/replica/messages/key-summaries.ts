@@ -11,8 +11,9 @@ import type { ObjectKey } from '../../core/ids.ts';
 import { lastTimestamp } from '../../core/reduction/reduction.ts';
 import { hasCrdtEntries } from '../../core/versions/encoded-version.ts';
 import { LWW_FOREVER } from '../../core/versions/kind.ts';
-import { crdtEntriesIn, valuesIn } from '../../core/versions/sibling-stats.ts';
+import { crdtEntriesIn, statsOf, valuesIn } from '../../core/versions/sibling-stats.ts';
 import type { PeerClocks } from '../../membership/failure-detection/peer-clocks.ts';
+import type { DataFolder } from '../../membership/joining/data-folder.ts';
 import type { ServingState } from '../../membership/serving-state.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
 import { defineMethod } from '../../rpc/method.ts';
@@ -89,24 +90,24 @@ export class KeySummaries {
 
   private summarize({ key, purpose, name }: SummaryRequest, filled: Container, isPartial: boolean): KeySummary {
     const { siblings } = filled;
-    const isOperation = purpose !== 'put' && purpose !== 'delete';
     const values = valuesIn(siblings);
     const needsSums = values !== siblings && (purpose === 'delete' || purpose === 'remove field');
-    // Decoding every entry of a large set would cost more than the operation. The hybrid clock is past their timestamps
-    // anyway.
-    const latest = siblings.length > ENTRIES_READ_MAX ? NO_TIMESTAMP : lastTimestamp(siblings);
+    // Visiting every entry of a large set would cost more than the operation.
+    const ofEntries = values === siblings ? NO_TIMESTAMP : statsOf(siblings).crdtTimestamp;
+    const latest = Math.max(lastTimestamp(values), ofEntries) as Timestamp;
     return {
       context: replaceableBy(purpose, filled),
       timestamp: this.timestampAfter(key, latest),
+      latest,
       receipts: receiptsOf(values),
       sums: needsSums ? decodeEntries(siblings).entries.flatMap(({ state = [] }) => state) : NO_STATES,
-      hasWrite: this.deps.versions.receiptOf(name, isOperation, siblings) !== undefined,
+      hasWrite: this.deps.versions.receiptOf(name, isOperation(purpose), siblings) !== undefined,
       isPartial,
     };
   }
 }
 
-const ENTRIES_READ_MAX = 64;
+const isOperation = (purpose: SummaryRequest['purpose']): boolean => purpose !== 'put' && purpose !== 'delete';
 
 /** A put never replaces a CRDT, and a delete leaves its receipts and removals. */
 function replaceableBy(purpose: SummaryRequest['purpose'], { siblings, context }: Container): DotSet {
@@ -119,15 +120,16 @@ export interface SummaryHandlerDeps {
   readonly summaries: KeySummaries;
   readonly servingState: Pick<ServingState, 'mayRead' | 'isCatchingUp' | 'whenReadable'>;
   readonly clock: Clock;
+  readonly folder: Pick<DataFolder, 'hasLatestFormat'>;
 }
 
 /** A node that has just started waits until it may read, since a partial summary would leave the write unchecked. */
-export function summaryHandler({ summaries, servingState, clock }: SummaryHandlerDeps): RequestHandler {
+export function summaryHandler({ summaries, servingState, clock, folder }: SummaryHandlerDeps): RequestHandler {
   const out = new ByteWriter();
   return (body, request) => {
     const asked = readSummaryRequest(body);
     const reply = (): void => {
-      writeSummary(out.reset(), summaries.of(asked));
+      writeSummary(out.reset(), summaries.of(asked), isOperation(asked.purpose) && folder.hasLatestFormat);
       request.reply(out.view());
     };
     if (servingState.mayRead || asked.ofHints || servingState.isCatchingUp(asked.partition)) return reply();

@@ -32,12 +32,24 @@ export interface ForwardedWrite extends KeyAddress {
 }
 
 /**
+ * What the `Idempotency-Age` says of a write: that no earlier attempt can have been applied, that one may have been, or
+ * nothing. The index of a kind is its number in a message.
+ */
+export const ATTEMPT_KINDS = ['first', 'retry', 'unknown'] as const;
+
+export type AttemptKind = (typeof ATTEMPT_KINDS)[number];
+
+/**
  * A write as its coordinator stores it. The node that received it from the client may have chosen its context,
  * timestamp and rank, so that all attempts are ordered alike.
  */
 export interface WriteToStore extends ForwardedWrite {
   /** Default: a new one, later than all siblings. A CRDT operation is raised to just above the key's entries. */
   readonly timestamp?: Timestamp | undefined;
+  /** This node has read the key for a CRDT operation, which is then not raised. It is never sent to another node. */
+  readonly isTimestampFinal?: boolean | undefined;
+  /** Default: `unknown`. */
+  readonly attempt?: AttemptKind | undefined;
   /** Default: the timestamp. */
   readonly rank?: Timestamp | undefined;
   /** For a blind put that has read a majority: the zone of that majority, or `ALL_ZONES`. */

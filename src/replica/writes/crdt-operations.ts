@@ -109,13 +109,14 @@ export class CrdtOperations {
   }
 
   /**
-   * An operation follows the entries that it finds. One that has been given a timestamp is raised no further than that:
-   * it may arrive late, and must not overtake an assignment or an expiry that has followed it at other owners.
+   * An operation follows the entries that it finds, unless it has followed those of its read (rule final-timestamps).
+   * One that has been given a timestamp is raised no further than that: it may arrive late, and must not overtake an
+   * assignment or an expiry that has followed it at other owners.
    */
-  private timestampOf({ timestamp: given }: ClientWrite, latest: Timestamp): Timestamp {
+  private timestampOf({ timestamp: given, isTimestampFinal }: ClientWrite, latest: Timestamp): Timestamp {
     const { hlc } = this.deps;
     if (given === undefined) return hlc.next(latest);
-    const timestamp = Math.max(given, latest + 1) as Timestamp;
+    const timestamp = isTimestampFinal ? given : (Math.max(given, latest + 1) as Timestamp);
     hlc.observe(timestamp);
     return timestamp;
   }

@@ -6,13 +6,13 @@ import type { Step } from '../../../src/core/crdt/operation.ts';
 import { objectKey, partition } from '../../../src/core/ids.ts';
 import type { CrdtType } from '../../../src/core/versions/version.ts';
 import { PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../../../src/rpc/protocol.ts';
-import { increment } from '../../support/crdts.ts';
+import { add, assign, increment } from '../../support/crdts.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';
 import { errorOf, get, put, valuesOf } from '../../support/requests.ts';
 
-const _HOUR_MS = 3_600_000;
+const HOUR_MS = 3_600_000;
 /** After this time, receipts have expired, and their expiry is stable. */
 const _RECEIPTS_GONE_MS = 660_000;
 const COPYING: readonly unknown[] = [METHOD.sync, METHOD.unchanged, METHOD.missing, METHOD.compare, METHOD.replicate];
@@ -27,7 +27,8 @@ async function start(nodes = 3, isMixed = false) {
   if (isMixed) cluster.versions.set(`n${nodes}`, previous);
   await cluster.start();
   await cluster.pass(1500);
-  const [stalled = '', other = '', third = '', outsider = ''] = cluster.node('n1').api.ringOf('b', 'k').preferenceList;
+  const ring: readonly string[] = cluster.node('n1').api.ringOf('b', 'k').preferenceList;
+  const [stalled = '', other = '', third = '', outsider = ''] = ring;
   const write = (node: string, request: WriteRequest) => cluster.settle(cluster.node(node).api.keys.write(request));
   const readAt = (node: string, r: 2 | 'all') => cluster.settle(cluster.node(node).api.keys.get(get('k', { r })));
   const stored = (node: string) => cluster.store(node).read(partition(0), objectKey('b', 'k'));
@@ -80,5 +81,173 @@ describe.each([3, 5])('on %i nodes, a first attempt that arrives after its ttl h
     await write(other, firstAttempt(operation(type, increment(1, field))));
     await heal();
     expect(await read()).toEqual([expected]);
+  });
+});
+
+describe.each([3, 5])('on %i nodes, a first attempt that begins after its retry', (nodes) => {
+  describe.each(['an owner', 'a node that forwards it'])('at %s', (where) => {
+    it.each([
+      ['counter', increment(1), increment(10), '11'],
+      ['set', add('a'), add('b'), '["a","b"]'],
+      ['map', assign('name', 'Ada'), assign('name', 'Bob'), '{"name":"Bob"}'],
+    ] as const)('undoes no later change of a %s', async (type, early, later, expected) => {
+      const { cluster, stalled, other, outsider, write, firstAttempt, ...started } = await start(nodes);
+      started.withholdWrites();
+      const first = firstAttempt(operation(type, early, { ttlMs: 2000 }));
+      await write(other, { ...first, ageMs: 500 });
+      await started.call(operation(type, later, { ttlMs: HOUR_MS }));
+      await cluster.pass(10);
+      await Promise.allSettled([write(where === 'an owner' ? stalled : outsider || stalled, first)]);
+      await started.heal();
+      expect(await started.read()).toEqual([expected]);
+    });
+  });
+});
+
+describe('an operation that has read for its receipt', () => {
+  /** Holds the replies to the stalled owner's read back, and returns the function that delivers them. */
+  function holdReplies({ cluster, stalled }: Awaited<ReturnType<typeof start>>) {
+    const held: (() => void)[] = [];
+    cluster.loses = (from, to, message) => {
+      if (to !== stalled || requestMethod(message) !== undefined) return COPYING.includes(requestMethod(message));
+      const copy = Uint8Array.from(message);
+      return held.push(() => cluster.send(from, to, copy)) > 0;
+    };
+    return () => {
+      cluster.loses = () => false;
+      for (const send of held) send();
+    };
+  }
+
+  it.each([
+    ['counter', increment(1), increment(10), '11'],
+    ['set', add('a'), add('a'), '["a"]'],
+    ['map', assign('name', 'Ada'), assign('name', 'Bob'), '{"name":"Bob"}'],
+  ] as const)('does not overtake what its owner has added to a %s since', async (type, early, later, expected) => {
+    const started = await start();
+    const { cluster, stalled, write, firstAttempt } = started;
+    const deliver = holdReplies(started);
+    const slow = cluster.node(stalled).api.keys.write(firstAttempt(operation(type, early, { ttlMs: 2000 })));
+    await cluster.pass(5);
+    await write(stalled, operation(type, later, { ttlMs: HOUR_MS, w: 1, r: 1 }));
+    deliver();
+    await cluster.settle(slow);
+    await started.heal();
+    expect(await started.read()).toEqual([expected]);
+  });
+
+  it('stores nothing at an owner that is cut off', async () => {
+    const { stalled, write, firstAttempt, cutOff, siblingsAt, cluster } = await start();
+    cluster.loses = (from, to) => [from, to].includes(stalled);
+    const { details } = await errorOf(write(stalled, firstAttempt(operation('set', add('a')))));
+    cutOff();
+    expect([details.outcome, siblingsAt(stalled)]).toEqual(['not_applied', []]);
+  });
+
+  it('keeps the time of its arrival if it waits for a majority in vain', async () => {
+    const { cluster, stalled, other, third, write, firstAttempt, call, heal, read } = await start(5);
+    const isCut = (a: string, b: string) => a === stalled && [other, third].includes(b);
+    cluster.loses = (from, to) => isCut(from, to) || isCut(to, from);
+    const first = firstAttempt(operation('counter', increment(1), { ttlMs: 2000, timeoutMs: 5000 }));
+    const slow = cluster.node(stalled).api.keys.write(first);
+    await cluster.pass(100);
+    await write(other, { ...first, ageMs: 100 });
+    await call(operation('counter', increment(10), { ttlMs: HOUR_MS }));
+    expect((await cluster.settle(slow)).quorum.fallbacks).toBe(1);
+    await heal();
+    expect(await read()).toEqual(['11']);
+  });
+
+  it.each([0, 100])('follows an assignment from a clock that is ahead, beside %i other entries', async (count) => {
+    const { cluster, stalled, other, third, write, firstAttempt, withholdWrites, heal, read } = await start();
+    const fields = Array.from({ length: count }, (_, i) => assign(`f${i}`, i));
+    withholdWrites();
+    // Most clocks are ahead for a moment, so their nodes trust them.
+    for (const id of [other, third]) cluster.wallAheadMs.set(id, 60_000);
+    await cluster.pass(1000);
+    await write(other, operation('map', [...fields, assign('name', 'Ada')]));
+    await cluster.stop(other);
+    await cluster.stop(third);
+    cluster.wallAheadMs.clear();
+    await cluster.start([other, third]);
+    cluster.loses = () => false;
+    await write(stalled, firstAttempt(operation('map', assign('name', 'Bob'))));
+    await heal();
+    expect(JSON.parse((await read())[0] ?? '').name).toBe('Bob');
+  });
+
+  it('follows an assignment that only a fallback with a clock ahead has shown it', async () => {
+    const { cluster, stalled, other, third, outsider, write, firstAttempt, read } = await start(5);
+    for (const id of [other, third]) await cluster.stop(id);
+    await cluster.pass(2000);
+    await cluster.stop(stalled);
+    await cluster.pass(2000);
+    const [last = ''] = cluster.ids.filter((id) => ![stalled, other, third, outsider].includes(id));
+    cluster.wallAheadMs.set(outsider, 300);
+    cluster.loses = (_, __, message) => requestMethod(message) === METHOD.hint;
+    await write(outsider, firstAttempt(operation('map', assign('name', 'Ada'), { w: 1 })));
+    cluster.loses = () => false;
+    await write(last, firstAttempt(operation('map', assign('name', 'Bob'))));
+    await cluster.start([stalled, other, third]);
+    await cluster.pass(5000);
+    expect(await read()).toEqual(['{"name":"Bob"}']);
+  });
+});
+
+describe('an operation with an Idempotency-Key', () => {
+  async function requestsOf(at: 'stalled' | 'outsider', request: Partial<WriteRequest>, isMixed = false) {
+    const { cluster, write, [at]: node } = await start(5, isMixed);
+    const methods: string[] = [];
+    cluster.loses = (from, _, message) => {
+      const method = requestMethod(message);
+      if (method === METHOD.summary) methods.push(from === node ? 'read' : 'read at the owner');
+      return false;
+    };
+    await write(node, { ...operation('counter', increment(1), { idempotencyKey: 'once' }), ...request });
+    return methods;
+  }
+
+  it.each([
+    [{ ageMs: 0 }, []],
+    [{ w: 1 }, []],
+    [{ w: 1, ageMs: 500 }, ['read']],
+    [{}, ['read']],
+    [{ ageMs: 0, ttlMs: HOUR_MS }, ['read']],
+    [operation('set', add('a'), { ageMs: 0 }), ['read']],
+    [operation('map', assign('a', 1), { ageMs: 0 }), ['read']],
+  ] as const)('reads at most once at an owner: %j', async (request, expected) => {
+    expect(await requestsOf('stalled', request)).toEqual(expected);
+  });
+
+  it.each([
+    [{ ageMs: 0 }, []],
+    [{ w: 1 }, []],
+    [{}, ['read at the owner']],
+    [operation('set', add('a'), { ageMs: 0 }), ['read at the owner']],
+    [operation('map', assign('a', 1), { ageMs: 0 }), ['read', 'read', 'read at the owner']],
+  ] as const)('leaves the read for its receipt to the owner that it is forwarded to: %j', async (request, expected) => {
+    expect(await requestsOf('outsider', request)).toEqual(expected);
+  });
+
+  it('reads before it is forwarded while a member runs the previous release', async () => {
+    expect(await requestsOf('outsider', {}, true)).toEqual(['read', 'read']);
+  });
+
+  it.each([{}, { sloppy: false }, { pw: 2 }])('succeeds at a node that reaches only one owner: %j', async (more) => {
+    const { cluster, other, third, outsider, write, read } = await start(5);
+    for (const id of [other, third]) cluster.cut(outsider, id);
+    await cluster.pass(3000);
+    await write(outsider, operation('counter', increment(1), { idempotencyKey: 'once', ...more }));
+    expect(await read()).toEqual(['1']);
+  });
+
+  it('goes to the next owner if the first one reaches no majority', async () => {
+    const { cluster, stalled, other, third, outsider, write, read } = await start(5);
+    for (const id of [other, third]) cluster.cut(stalled, id);
+    await cluster.pass(3000);
+    await write(outsider, operation('set', add('a'), { idempotencyKey: 'once', sloppy: false }));
+    for (const id of [other, third]) cluster.mend(stalled, id);
+    await cluster.pass(3000);
+    expect(await read()).toEqual(['["a"]']);
   });
 });

@@ -1,3 +1,4 @@
+import { ATTEMPT_MUTATIONS } from './attempt-mutations.ts';
 import { BACKUP_MUTATIONS } from './backup-mutations.ts';
 import { BAD_NODE_MUTATIONS } from './bad-node-mutations.ts';
 import { CAUSALITY_MUTATIONS } from './causality-mutations.ts';
@@ -38,6 +39,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...RACE_MUTATIONS,
   ...OUTAGE_MUTATIONS,
   ...RECEIPT_MUTATIONS,
+  ...ATTEMPT_MUTATIONS,
   ...PROPERTY_MUTATIONS,
   ...HINT_MUTATIONS,
   ...WRITE_QUORUM_MUTATIONS,

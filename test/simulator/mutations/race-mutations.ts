@@ -58,7 +58,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
     name: 'a keyed write does not read a second time',
     rule: 'idempotent-retries',
     file: 'coordinator/write/write-machine.js',
-    find: 'policy.mayBeRetry && majority.total > 1',
+    find: '(policy.mayBeRetry || policy.readsForReceipt) && majority.total > 1',
     replace: 'false',
     checkers: ['lost'],
     seedsMax: 1,
@@ -189,7 +189,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'each owner gives a forwarded write a new timestamp',
     rule: 'hedge-same-write',
-    file: 'coordinator/write/store-message.js',
+    file: 'coordinator/write/store-handler.js',
     find: "{ kind: 'store', write, mode,",
     replace: "{ kind: 'store', write: { ...write, timestamp: undefined }, mode,",
     checkers: ['lost', 'back', 'flips', 'empty'],
