@@ -4,6 +4,7 @@ import type { Sibling } from '../causality/sibling-list.ts';
 import { type Timestamp, timestampMs } from '../causality/timestamp.ts';
 import { groupedBy } from '../lists.ts';
 import type { CrdtType } from '../versions/version.ts';
+import { hashOfReplaced, hiddenEntries, mayHaveTwin } from './duplicate-entries.ts';
 import {
   type CrdtEntry,
   type DecodedEntries,
@@ -21,7 +22,7 @@ import {
 } from './entries.ts';
 import { type Expiry, expiryToCopy } from './expiry-entry.ts';
 import { type Operation, onlyRemoves, type Step } from './operation.ts';
-import { fieldHash, type OperationReceipt, ReceiptList } from './receipt-list.ts';
+import { fieldHash, fieldsOfAttempt, type OperationReceipt, ReceiptList } from './receipt-list.ts';
 import { LatestStates, type SumState } from './sum-states.ts';
 import { incrementedSum, type RemovalContext, removedSums, statesRemoved, sumOf } from './sums.ts';
 
@@ -39,6 +40,8 @@ export interface OperationContext extends RemovalContext {
 
 export interface NewReceipt extends Pick<OperationReceipt, 'fingerprint' | 'digest'> {
   readonly expiresMs: number;
+  /** Whether it may have an `AttemptRecord`. Without one, no duplicate of the operation is hidden. */
+  readonly mayRecordAttempt?: boolean;
 }
 
 /** The change that an operation makes to a key: `added` replaces the siblings that `covered` has. */
@@ -103,6 +106,9 @@ class DeltaBuilder {
   /** The same for the entries that always record it: see {@link recordsBeginning}. */
   private readonly beganMs: number | undefined;
   private readonly increments: { readonly by: number; readonly field: number; readonly since: number }[] = [];
+  /** The entries that the steps have replaced or removed, except the sums that they continue. */
+  private readonly replaced: Dot[] = [];
+  private readonly written: CrdtEntry[] = [];
   private readonly hashes = new Set<number>();
 
   constructor(
@@ -174,18 +180,27 @@ class DeltaBuilder {
     this.addVersion(receiptsVersion(list, latest, Math.max(receipt.expiresMs, open?.expiresMs ?? 0)));
   }
 
-  private newReceipts({ fingerprint, digest }: NewReceipt): Parameters<ReceiptList['plus']>[0] {
+  private newReceipts({ fingerprint, digest, mayRecordAttempt }: NewReceipt): Parameters<ReceiptList['plus']>[0] {
     const { counter } = this.ctx.dot;
     const dots = this.added.length;
-    const increments = this.increments.length === 0 ? [{ by: 0, field: 0, since: 0 }] : this.increments;
-    return increments.map(({ by, field, since }) => ({ fingerprint, digest, counter, dots, by, field, since }));
+    const records = [...this.increments, ...(mayRecordAttempt ? this.attemptRecords() : [])];
+    if (records.length === 0) records.push({ by: 0, field: 0, since: 0 });
+    return records.map(({ by, field, since }) => ({ fingerprint, digest, counter, dots, by, field, since }));
+  }
+
+  /** None if the operation also removes what this owner lacks, since the record could not name all that it replaces. */
+  private attemptRecords(): readonly ReturnType<typeof fieldsOfAttempt>[] {
+    const removesUnseen = this.removedStates.size > 0 || this.written.some(({ kind }) => kind === 'removal');
+    if (removesUnseen || !this.written.some((entry) => mayHaveTwin({ entry }))) return [];
+    return [fieldsOfAttempt({ timestamp: this.ctx.timestamp, replaced: hashOfReplaced(this.replaced) })];
   }
 
   private remove(field: string, member: string | undefined): void {
     const { context, causalClock } = this.ctx;
     const current = this.field(field);
     for (const one of member === undefined ? current.entries : current.withMember(member))
-      if (context === undefined || hasDot(context, one.sibling.dot)) this.cover(one);
+      if ((context === undefined || hasDot(context, one.sibling.dot)) && this.cover(one))
+        this.replaced.push(one.sibling.dot);
     if (member === undefined) this.noteStates(field, current.entries);
     const seen = context === undefined ? EMPTY_DOTS : subtract(context, causalClock);
     if (seen.length > 0) this.add({ kind: 'removal', field, member, seen });
@@ -246,29 +261,34 @@ class DeltaBuilder {
   /** Errors: OperationRejection, if the field holds something else. */
   private ofKind(name: string, kind: CrdtEntry['kind']): FieldEntries {
     const field = this.field(name);
-    const other = field.kindLeft();
-    if (other === undefined || other === kind) return field;
+    if ((field.kindLeft() ?? kind) === kind) return field;
+    const hidden = new Set(hiddenEntries(this.before).map(({ sibling }) => sibling));
+    const other = latestOf(field.left.filter(({ sibling }) => !hidden.has(sibling)))?.entry.kind ?? kind;
+    if (other === kind) return field;
     const message = `the field ${JSON.stringify(name)} holds a ${NAMES[other]}, not a ${NAMES[kind]}`;
     throw new OperationRejection('wrong-type', message);
   }
 
   private replace(entries: readonly DecodedEntry[]): void {
-    for (const one of entries) if (!this.isLater(one)) this.cover(one);
+    for (const one of entries) if (!this.isLater(one) && this.cover(one)) this.replaced.push(one.sibling.dot);
   }
 
   private isLater({ timestamp }: DecodedEntry): boolean {
     return timestamp > this.ctx.timestamp;
   }
 
-  private cover(one: DecodedEntry): void {
+  /** False if an earlier step has covered it. */
+  private cover(one: DecodedEntry): boolean {
     const { gone } = this.field(one.entry.field);
-    if (gone.has(one)) return;
+    if (gone.has(one)) return false;
     gone.add(one);
     this.covered.push(one.sibling.dot);
+    return true;
   }
 
   private add(entry: CrdtEntry, expiry?: Expiry): Sibling {
     const { timestamp, expiresMs } = expiry ?? { timestamp: this.ctx.timestamp, expiresMs: this.expiresMs };
+    this.written.push(entry);
     const sinceMs = recordsBeginning(this.type, entry) ? this.beganMs : this.sinceMs;
     return this.addVersion(encodeEntry(this.type, entry, { timestamp, expiresMs, sinceMs }));
   }

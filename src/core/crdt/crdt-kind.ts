@@ -1,11 +1,12 @@
 /** Decides which CRDT entries a replica may hide or drop on its own. A value expires as a whole. */
 
 import { type DotSet, EMPTY_DOTS, hasDot, union } from '../causality/dot-set.ts';
-import type { Sibling, Siblings } from '../causality/sibling-list.ts';
+import { NO_SIBLINGS, type Sibling, type Siblings } from '../causality/sibling-list.ts';
 import { timestampAt, timestampMs } from '../causality/timestamp.ts';
 import { expiryIn, isReceiptPage, isRemoval, mayExpire } from '../versions/encoded-version.ts';
 import type { ExpiryResult, IsStable, SiblingKind } from '../versions/kind.ts';
 import { statsOf } from '../versions/sibling-stats.ts';
+import { hiddenEntries } from './duplicate-entries.ts';
 import { duplicateIncrements } from './duplicate-increments.ts';
 import {
   type DecodedEntries,
@@ -18,10 +19,12 @@ import {
   isValueExpired,
   outlivesValue,
   type ReceiptPage,
+  receiptPagesIn,
   removalsFrom,
   valuesOf,
 } from './entries.ts';
 import { orphanedExpiries } from './expiry-entry.ts';
+import { repeatedReceipts } from './receipt-list.ts';
 
 /** LWW does not apply to CRDTs: each entry is only a part of the value, so the latest cannot replace the others. */
 export const crdtKind: SiblingKind = {
@@ -62,10 +65,9 @@ export function visibleEntries(siblings: Siblings, nowMs: number): Siblings {
   if (statsOf(siblings).collectable.length === 0) return orphanedExpiries(siblings).length === 0 ? siblings : [];
   // A listing may pass thousands of expired values, which need not be decoded.
   if (siblings.every(({ version }) => mayExpire(version) && expiryIn(version) <= nowMs)) return [];
-  const { entries, receipts } = decodeEntries(withoutRemoved(siblings));
-  const current = valuesOf(entries).flatMap((value) =>
-    isValueExpired(value, nowMs) || !hasContent(value) ? [] : value,
-  );
+  const decoded = decodeEntries(withoutRemoved(siblings));
+  const { entries, receipts } = decoded;
+  const current = shownValues(decoded).flatMap((value) => (isValueExpired(value, nowMs) ? [] : value));
   const removed = entries.filter(({ entry }) => entry.kind === 'removed sums');
   return current.length === 0 ? [] : [...new Set([...current, ...removed, ...receipts].map(({ sibling }) => sibling))];
 }
@@ -74,11 +76,22 @@ export function visibleEntries(siblings: Siblings, nowMs: number): Siblings {
 export function visibleUntilMs(siblings: Siblings): number {
   // Most values never expire. Any of their entries shows that, and there may be thousands.
   const first = onlyReceiptsExpire(siblings) ? siblings.find((one) => !outlivesValue(one)) : undefined;
-  if (first !== undefined && hasContent(decodeEntries([first]).entries)) return Number.POSITIVE_INFINITY;
-  return valuesOf(decodeEntries(withoutRemoved(siblings)).entries)
-    .filter(hasContent)
-    .reduce((untilMs, value) => Math.max(untilMs, expiryOf(value) ?? Number.POSITIVE_INFINITY), 0);
+  if (first !== undefined && hasContent(decodeEntries([first]).entries) && !hasRepeatedOperation(siblings))
+    return Number.POSITIVE_INFINITY;
+  const values = shownValues(decodeEntries(withoutRemoved(siblings)));
+  return values.reduce((untilMs, value) => Math.max(untilMs, expiryOf(value) ?? Number.POSITIVE_INFINITY), 0);
 }
+
+/** The values without their hidden entries, except those of which nothing else is left. They may have expired. */
+function shownValues(decoded: DecodedEntries): readonly (readonly DecodedEntry[])[] {
+  const hidden = new Set(hiddenEntries(decoded).map(({ sibling }) => sibling));
+  const values = valuesOf(decoded.entries);
+  const shown = hidden.size === 0 ? values : values.map((value) => value.filter(({ sibling }) => !hidden.has(sibling)));
+  return shown.filter(hasContent);
+}
+
+const hasRepeatedOperation = (siblings: Siblings): boolean =>
+  repeatedReceipts(receiptPagesIn(statsOf(siblings).bookkeeping)).length > 0;
 
 const hasContent = (value: readonly DecodedEntry[]): boolean => value.some(({ entry }) => entry.kind !== 'expiry');
 
@@ -105,8 +118,9 @@ export function onlyReceiptsExpire(siblings: Siblings): boolean {
  * Drops
  * - a value that has expired, once no write can arrive that would have prolonged it;
  * - a removal, once nothing can arrive that it removes;
- * - receipts that have expired, once no duplicate of their increments can arrive from another owner. If one has
- *   arrived, they name an increment that is in the sums twice, and stay ({@link ./fold-duplicates.ts}).
+ * - receipts that have expired, once no duplicate of their operations can arrive from another owner. They stay while
+ *   they name an increment that is in the sums twice ({@link ./fold-duplicates.ts}), or hide an entry
+ *   ({@link hiddenEntriesToDelete}).
  */
 export function withoutExpiredEntries(siblings: Siblings, nowMs: number, isStable: IsStable): ExpiryResult {
   const decoded = decodeEntries(siblings);
@@ -127,9 +141,26 @@ export function withoutExpiredEntries(siblings: Siblings, nowMs: number, isStabl
     const canDrop = isStable(timestampAt(expiresMs));
     for (const { sibling } of value) dropOrWait(sibling, expiresMs, canDrop);
   }
-  for (const { sibling, list, expiredMs } of expiredPages(decoded, nowMs))
-    dropOrWait(sibling, expiredMs, !list.hasIncrements || isStable(timestampAt(expiredMs)));
+  const pages = expiredPages(decoded, nowMs);
+  const hiding = pages.length === 0 ? undefined : pagesHidingEntries(decoded);
+  for (const { sibling, expiredMs } of pages)
+    dropOrWait(sibling, expiredMs, isStable(timestampAt(expiredMs)) && !hiding?.has(sibling));
   return { siblings: siblings.filter((one) => !expired.has(one)), blockedSinceMs };
+}
+
+export const pagesHidingEntries = (decoded: DecodedEntries): ReadonlySet<Sibling> =>
+  new Set(hiddenEntries(decoded).flatMap(({ pages }) => pages.map(({ sibling }) => sibling)));
+
+/**
+ * The hidden entries that keep a page of receipts from going. Its expiry is stable, so the entries of all attempts have
+ * arrived, and one that is missing is gone (rule drop-on-proof).
+ */
+export function hiddenEntriesToDelete(siblings: Siblings, nowMs: number, isStable: IsStable): Siblings {
+  const isDue = ({ expiresMs = Number.POSITIVE_INFINITY }: ReceiptPage): boolean =>
+    expiresMs <= nowMs && isStable(timestampAt(expiresMs));
+  const pages = receiptPagesIn(statsOf(siblings).bookkeeping);
+  if (pages.length < 2 || !pages.some(isDue)) return NO_SIBLINGS;
+  return hiddenEntries(decodeEntries(siblings)).flatMap((one) => (one.pages.some(isDue) ? one.sibling : []));
 }
 
 type ExpiredPage = ReceiptPage & { readonly expiredMs: number };

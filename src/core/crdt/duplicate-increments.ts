@@ -10,7 +10,7 @@ import type { Actor } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { groupedBy } from '../lists.ts';
 import type { DecodedEntries, DecodedEntry } from './entries.ts';
-import { fieldHash, type OperationReceipt, sharedFingerprints } from './receipt-list.ts';
+import { fieldHash, type OperationReceipt, repeatedReceipts } from './receipt-list.ts';
 import { sumOf } from './sums.ts';
 
 /** An increment as one actor has applied it. */
@@ -45,13 +45,10 @@ export function totalOf(
 /** The attempts that are in the sums, but must not count. */
 export function duplicateIncrements({ entries, receipts }: DecodedEntries): readonly Duplicate[] {
   if (receipts.length < 2 || !entries.some(({ entry }) => entry.kind === 'sum')) return NONE;
-  const shared = sharedFingerprints(receipts.map(({ list }) => list));
-  if (shared.size === 0) return NONE;
-  const all: AppliedIncrement[] = [];
-  for (const { sibling, list } of receipts)
-    for (let index = 0; index < list.length; index++)
-      if (shared.has(list.fingerprintAt(index)))
-        all.push({ actor: sibling.dot.actor, receipt: list.at(index), page: sibling });
+  const all = repeatedReceipts(receipts).map(
+    ({ page: { sibling }, receipt }): AppliedIncrement => ({ actor: sibling.dot.actor, receipt, page: sibling }),
+  );
+  if (all.length === 0) return NONE;
   const sums = groupedBy(entries, ({ state }) => state?.field);
   return attemptsByIncrement(all).flatMap((attempts) => {
     const counted = attempts.filter((one) => sums.get(one.receipt.field)?.some((sum) => isInSum(sum, one)));

@@ -2,7 +2,8 @@
  * Receipts that one actor has given for operations on a key, each with the `Idempotency-Key` of its operation.
  *
  * A client may retry an increment at an owner that does not know of the first attempt yet. Then both are in the sums,
- * and the receipts reveal it ({@link ./duplicate-increments.ts}).
+ * and the receipts reveal it ({@link ./duplicate-increments.ts}). So they do for the members and registers of other
+ * operations ({@link ./duplicate-entries.ts}).
  *
  * A busy counter has tens of thousands of them, on many pages, and every operation looks for one. So they stay encoded,
  * as records of fixed size, ascending by fingerprint, for binary search. One byte precedes the records, and makes
@@ -10,6 +11,7 @@
  */
 
 import { bufferOf, DecodeError } from '../bytes.ts';
+import type { Timestamp } from '../causality/timestamp.ts';
 import { bisect } from '../lists.ts';
 
 export interface OperationReceipt {
@@ -28,6 +30,25 @@ export interface OperationReceipt {
   /** The counter of that sum's first write. With actor and hash, it names the sum. Undefined on pages of 0.5.0. */
   readonly since: number | undefined;
 }
+
+/**
+ * What an attempt that has written members or registers records of itself, since folder format 8. It takes a receipt
+ * without a sum: `field` holds `replaced`, and `since` the negated timestamp, which names no sum.
+ */
+export interface AttemptRecord {
+  readonly timestamp: Timestamp;
+  /** Hash of the entries that its steps have replaced or removed: 32 bits. */
+  readonly replaced: number;
+}
+
+export const fieldsOfAttempt = ({ timestamp, replaced }: AttemptRecord) => ({
+  by: 0,
+  field: replaced,
+  since: -timestamp,
+});
+
+export const attemptRecordIn = ({ field, since = 0 }: OperationReceipt): AttemptRecord | undefined =>
+  since < 0 ? { timestamp: -since as Timestamp, replaced: field } : undefined;
 
 const PAGE_RECEIPTS = 128;
 const BYTES = 44;
@@ -98,12 +119,6 @@ export class ReceiptList {
     return found;
   }
 
-  /** Only increments need their receipts after the expiry, since only their duplicates are corrected. */
-  get hasIncrements(): boolean {
-    for (let at = 0; at < this.length; at++) if (this.bytes.readDoubleLE(this.startOf(at) + BY) !== 0) return true;
-    return false;
-  }
-
   hasAny(fingerprints: ReadonlySet<number>): boolean {
     for (let at = 0; at < this.length; at++) if (fingerprints.has(this.fingerprintAt(at))) return true;
     return false;
@@ -134,8 +149,20 @@ export class ReceiptList {
   }
 }
 
-/** Fingerprints in several lists. Hot path of counter reads: sorting 50,000 takes 7 ms, a map 26 ms. */
-export function sharedFingerprints(lists: readonly ReceiptList[]): ReadonlySet<number> {
+/** The receipts of the operations that are on several pages, in the order of the pages. */
+export function repeatedReceipts<Page extends { readonly list: ReceiptList }>(
+  pages: readonly Page[],
+): readonly { readonly page: Page; readonly receipt: OperationReceipt }[] {
+  const shared = sharedFingerprints(pages.map(({ list }) => list));
+  const repeated = [];
+  for (const page of shared.size === 0 ? [] : pages)
+    for (let index = 0; index < page.list.length; index++)
+      if (shared.has(page.list.fingerprintAt(index))) repeated.push({ page, receipt: page.list.at(index) });
+  return repeated;
+}
+
+/** Fingerprints in several lists. Hot path of reads: sorting 50,000 takes 7 ms, a map 26 ms. */
+function sharedFingerprints(lists: readonly ReceiptList[]): ReadonlySet<number> {
   const all = new Float64Array(lists.reduce((length, list) => length + list.length, 0));
   let count = 0;
   for (const list of lists) {

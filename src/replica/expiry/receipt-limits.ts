@@ -1,7 +1,7 @@
 import type { Clock, Logger } from '../../contracts/ports.ts';
 import type { Dot } from '../../core/causality/dot.ts';
 import { timestampAt, timestampMs } from '../../core/causality/timestamp.ts';
-import { visibleEntries } from '../../core/crdt/crdt-kind.ts';
+import { pagesHidingEntries, visibleEntries } from '../../core/crdt/crdt-kind.ts';
 import { duplicateIncrements } from '../../core/crdt/duplicate-increments.ts';
 import { decodeEntries, type ReceiptPage, receiptPagesIn } from '../../core/crdt/entries.ts';
 import { areWorthFolding, foldDuplicates } from '../../core/crdt/fold-duplicates.ts';
@@ -30,7 +30,7 @@ const NEARLY_FULL_SHARE = 3 / 4;
 const WARNING_INTERVAL_MS = 60_000;
 
 /**
- * Keeps expired receipts of increments from filling their key. They outlive their expiry in two cases:
+ * Keeps expired receipts of operations from filling their key. They outlive their expiry in two cases:
  *
  * - They reveal a duplicate. Once there are many, the first owner folds the duplicates into the sums. A few stay as they
  *   are, because removals with very old contexts are possible only with them.
@@ -84,11 +84,13 @@ export class ReceiptLimits {
     if (oldest === undefined || excessBytes <= 0) return;
     const isNearlyFull = statsOf(siblings).bytes > NEARLY_FULL_SHARE * this.deps.objectBytes;
     const lossesMs = [expiryOf(oldest), ...(isNearlyFull ? [] : this.lastSyncsMs(replica))];
-    const duplicates = duplicateIncrements(decodeEntries(siblings));
-    const needed = new Set(duplicates.map(({ receipt }) => receipt.fingerprint));
+    const decoded = decodeEntries(siblings);
+    const duplicates = new Set(duplicateIncrements(decoded).map(({ receipt }) => receipt.fingerprint));
+    const hiding = pagesHidingEntries(decoded);
+    const isNeeded = ({ sibling, list }: ReceiptPage): boolean => hiding.has(sibling) || list.hasAny(duplicates);
     const evicted: Dot[] = [];
     for (const page of waiting) {
-      if (excessBytes <= 0 || page.list.hasAny(needed) || lossesMs.some((ms) => isAround(page, ms))) continue;
+      if (excessBytes <= 0 || isNeeded(page) || lossesMs.some((ms) => isAround(page, ms))) continue;
       evicted.push(page.sibling.dot);
       excessBytes -= page.sibling.version.length;
     }
@@ -107,7 +109,7 @@ export class ReceiptLimits {
     this.warnedMs = clock.monotonicMs();
     logger.warn(
       { key },
-      'a key has no room for the receipts of this outage: an increment that a cut-off node accepts could count twice',
+      'a key has no room for the receipts of this outage: an operation that a cut-off node accepts could count twice',
     );
   }
 }

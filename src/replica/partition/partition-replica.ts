@@ -5,6 +5,7 @@ import type { Actor, Dot } from '../../core/causality/dot.ts';
 import { type DotSet, hasDot, isSubset } from '../../core/causality/dot-set.ts';
 import { areSame, difference, dotsOfSiblings, type Sibling, type Siblings } from '../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampMs } from '../../core/causality/timestamp.ts';
+import { hiddenEntriesToDelete } from '../../core/crdt/crdt-kind.ts';
 import { moveIndex } from '../../core/crdt/entry-index.ts';
 import { orphanedExpiries } from '../../core/crdt/expiry-entry.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
@@ -279,9 +280,11 @@ export class PartitionReplica implements ReplicaKeys {
   /** Drops the siblings that had expired by `nowMs`, as far as the conditions allow. */
   dropExpired(key: ObjectKey, nowMs: number, conditions: DropConditions): Dropped {
     const { isStable, hasTouches, lwwUntil = this.deps.lwwUntil(key) } = conditions;
-    const mine = this.container(key);
+    let mine = this.container(key);
     // Without its dot in the clock, a sibling that is missing here would come back.
     if (!isSubset(dotsOf(mine), this.causalClock)) return { isChanged: false, blockedSinceMs: nowMs, hasValue: true };
+    const hidden = hiddenEntriesToDelete(mine.siblings, nowMs, isStable);
+    if (hidden.length > 0 && this.writeAsOwner(key, dotsOfSiblings(hidden), [])) mine = this.container(key);
     const { stored, owesWrite } = this.reduced(key, mine);
     const { siblings: live, blockedSinceMs } = withoutExpired(stored.siblings, lwwUntil, nowMs, isStable, hasTouches);
     const isChanged = !areSame(live, mine.siblings);

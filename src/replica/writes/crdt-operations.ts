@@ -34,6 +34,7 @@ import { lastTimestamp, visible } from '../../core/reduction/reduction.ts';
 import { hasCrdtEntries } from '../../core/versions/encoded-version.ts';
 import { statsOf } from '../../core/versions/sibling-stats.ts';
 import type { CrdtType } from '../../core/versions/version.ts';
+import type { DataFolder } from '../../membership/joining/data-folder.ts';
 import type { HybridClock } from '../hybrid-clock.ts';
 import type { ClientWrite, FirstAttempt, MayContinue, NewWrite } from './client-write.ts';
 
@@ -43,6 +44,8 @@ export interface CrdtOperationsDeps {
   /** 0..2^64-1. */
   readonly hash64: (text: string) => bigint;
   readonly lwwUntil: (key: ObjectKey) => Timestamp;
+  /** Receipts get what the previous release cannot read only if this says so. Default: never. */
+  readonly folder?: Pick<DataFolder, 'hasLatestFormat'>;
   /** How long an operation is recognised by its `Idempotency-Key`. */
   readonly receiptMs: number;
   /** The size limit of a key. */
@@ -124,7 +127,13 @@ export class CrdtOperations {
   private newReceipt(write: ClientWrite, neededUntilMs: number): NewReceipt | undefined {
     if (write.idempotencyKey === undefined) return undefined;
     const expiresMs = Math.ceil(neededUntilMs / RECEIPT_EXPIRY_STEP_MS) * RECEIPT_EXPIRY_STEP_MS;
-    return { fingerprint: this.fingerprint(write.idempotencyKey), digest: this.digest(write), expiresMs };
+    const mayRecordAttempt = this.deps.folder?.hasLatestFormat === true;
+    return {
+      fingerprint: this.fingerprint(write.idempotencyKey),
+      digest: this.digest(write),
+      expiresMs,
+      mayRecordAttempt,
+    };
   }
 
   /** Adds to a delete the counter sums that it removes: they may have grown at owners that have not seen it yet. */

@@ -3,19 +3,22 @@ import { describe, expect, it } from 'vitest';
 import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import { decodeContainer } from '../../../src/core/causality/container.ts';
 import type { Step } from '../../../src/core/crdt/operation.ts';
-import { objectKey, partition } from '../../../src/core/ids.ts';
+import { type NodeId, objectKey, partition } from '../../../src/core/ids.ts';
 import type { CrdtType } from '../../../src/core/versions/version.ts';
 import { PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../../../src/rpc/protocol.ts';
-import { add, assign, increment } from '../../support/crdts.ts';
+import { add, assign, increment, remove as removal } from '../../support/crdts.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';
-import { errorOf, get, put, valuesOf } from '../../support/requests.ts';
+import { errorOf, get, put, remove, valuesOf } from '../../support/requests.ts';
 
 const HOUR_MS = 3_600_000;
 /** After this time, receipts have expired, and their expiry is stable. */
-const _RECEIPTS_GONE_MS = 660_000;
+const RECEIPTS_GONE_MS = 660_000;
 const COPYING: readonly unknown[] = [METHOD.sync, METHOD.unchanged, METHOD.missing, METHOD.compare, METHOD.replicate];
+
+/** A cluster of three nodes has no fourth. */
+type Ring = [NodeId, NodeId, NodeId, NodeId];
 
 const operation = (type: CrdtType, steps: Step | Step[], more: Partial<WriteRequest> = {}): WriteRequest =>
   put('k', '', { change: { kind: 'operate', operation: { type, steps: [steps].flat() } }, ...more });
@@ -27,8 +30,7 @@ async function start(nodes = 3, isMixed = false) {
   if (isMixed) cluster.versions.set(`n${nodes}`, previous);
   await cluster.start();
   await cluster.pass(1500);
-  const ring: readonly string[] = cluster.node('n1').api.ringOf('b', 'k').preferenceList;
-  const [stalled = '', other = '', third = '', outsider = ''] = ring;
+  const [stalled, other, third, outsider] = cluster.node('n1').api.ringOf('b', 'k').preferenceList as Ring;
   const write = (node: string, request: WriteRequest) => cluster.settle(cluster.node(node).api.keys.write(request));
   const readAt = (node: string, r: 2 | 'all') => cluster.settle(cluster.node(node).api.keys.get(get('k', { r })));
   const stored = (node: string) => cluster.store(node).read(partition(0), objectKey('b', 'k'));
@@ -146,7 +148,7 @@ describe('an operation that has read for its receipt', () => {
 
   it('keeps the time of its arrival if it waits for a majority in vain', async () => {
     const { cluster, stalled, other, third, write, firstAttempt, call, heal, read } = await start(5);
-    const isCut = (a: string, b: string) => a === stalled && [other, third].includes(b);
+    const isCut = (a: NodeId, b: NodeId) => a === stalled && [other, third].includes(b);
     cluster.loses = (from, to) => isCut(from, to) || isCut(to, from);
     const first = firstAttempt(operation('counter', increment(1), { ttlMs: 2000, timeoutMs: 5000 }));
     const slow = cluster.node(stalled).api.keys.write(first);
@@ -249,5 +251,76 @@ describe('an operation with an Idempotency-Key', () => {
     for (const id of [other, third]) cluster.mend(stalled, id);
     await cluster.pass(3000);
     expect(await read()).toEqual(['["a"]']);
+  });
+});
+
+describe.each([3, 5])('on %i nodes, a first attempt that arrives after a removal', (nodes) => {
+  it.each([
+    ['a member', 'set', add('milk'), add('tea'), removal('tea'), ['["milk"]']],
+    ['a member that was there before', 'set', [add('milk'), add('tea')], add('tea'), removal('tea'), ['["milk"]']],
+    ['a field', 'map', assign('a', 1), assign('b', 2), removal(undefined, 'b'), ['{"a":1}']],
+    ['a deleted set', 'set', add('milk'), add('tea'), undefined, []],
+  ] as const)('does not restore %s', async (_, type, before, added, removed, expected) => {
+    const { call, retryElsewhere, heal, read } = await start(nodes);
+    await call(operation(type, [before].flat(), { w: 'all' }));
+    await retryElsewhere(operation(type, added));
+    await call(removed === undefined ? remove('k') : operation(type, removed));
+    await heal();
+    expect(await read()).toEqual(expected);
+  });
+});
+
+describe('a duplicate entry', () => {
+  it('is deleted before the receipts that hide it are dropped, even after a long outage', async () => {
+    const { cluster, call, retryElsewhere, heal, read, siblingsAt } = await start();
+    await retryElsewhere(operation('set', add('tea')));
+    await call(operation('set', removal('tea')));
+    await cluster.pass(RECEIPTS_GONE_MS);
+    await heal();
+    expect(await read()).toEqual([]);
+    await cluster.until(
+      () => cluster.ids.every((id) => siblingsAt(id).length === 0),
+      'the key to go',
+      RECEIPTS_GONE_MS,
+    );
+  });
+
+  it('does not keep its field from getting another type', async () => {
+    const { call, retryElsewhere, heal, read } = await start();
+    await retryElsewhere(operation('map', add('tea', 'items')));
+    await call(operation('map', removal(undefined, 'items')));
+    await heal();
+    await call(operation('map', assign('items', 'none')));
+    expect(await read()).toEqual(['{"items":"none"}']);
+  });
+
+  it('does not make a listing show a deleted set', async () => {
+    const { cluster, third, call, retryElsewhere, heal } = await start();
+    const members = Array.from({ length: 1000 }, (_, i) => add(`member ${i}`));
+    await retryElsewhere(operation('set', members));
+    await call(remove('k'));
+    await heal();
+    await cluster.pass(15_000);
+    const listed = await cluster.settle(
+      cluster.node(third).api.keys.list({ bucket: 'b', limit: 10, values: false, timeoutMs: 2000 }),
+    );
+    expect(listed.entries).toEqual([]);
+  });
+
+  it('stays if two clients add it, and their retries cross', async () => {
+    const { other, write, abandon, cutOff, heal, read } = await start();
+    const retries = [await abandon(operation('set', add('tea'))), await abandon(operation('set', add('tea')))];
+    cutOff();
+    for (const retry of retries.reverse()) await write(other, retry);
+    await heal();
+    expect(await read()).toEqual(['["tea"]']);
+  });
+
+  it('stays while a member runs the previous release, which would show it', async () => {
+    const { call, retryElsewhere, heal, read } = await start(3, true);
+    await retryElsewhere(operation('set', add('tea')));
+    await call(operation('set', removal('tea')));
+    await heal();
+    expect(await read()).toEqual(['["tea"]']);
   });
 });

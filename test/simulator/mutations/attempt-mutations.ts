@@ -2,6 +2,7 @@ import type { Mutation } from './mutation.ts';
 
 const ABANDONED = 'test/integration/writes/abandoned-attempts.test.ts';
 const FINAL = { rule: 'final-timestamps', test: ABANDONED } as const;
+const TWINS = { rule: 'attempts-end-together', test: 'src/core/crdt/duplicate-entries.slow.test.ts' } as const;
 
 /** What keeps an abandoned attempt from doing harm. */
 export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
@@ -54,5 +55,48 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
     find: 'values === siblings ? NO_TIMESTAMP',
     replace: 'values === siblings || siblings.length > 64 ? NO_TIMESTAMP',
     ...FINAL,
+  },
+  {
+    name: 'an entry is shown although a removal has taken its twin',
+    file: 'core/crdt/crdt-kind.js',
+    find: 'hidden.size === 0 ? values',
+    replace: 'true ? values',
+    ...TWINS,
+  },
+  {
+    name: 'an entry is hidden whatever its attempt has replaced',
+    file: 'core/crdt/duplicate-entries.js',
+    find: 'own.replaced !== NOTHING_REPLACED && own.replaced !== twin.replaced',
+    replace: 'false',
+    ...TWINS,
+  },
+  {
+    name: 'an attempt does not count the entries that it removes as replaced',
+    file: 'core/crdt/apply-operation.js',
+    find: 'one.sibling.dot)) && this.cover(one))',
+    replace: 'one.sibling.dot)) && this.cover(one) && false)',
+    ...TWINS,
+  },
+  {
+    name: 'the expiry of a twin hides an entry',
+    file: 'core/crdt/duplicate-entries.js',
+    find: '<= timestampMs(twin.timestamp)',
+    replace: '<= Infinity',
+    ...TWINS,
+  },
+  {
+    name: 'receipts go before the entry that they hide',
+    file: 'core/crdt/crdt-kind.js',
+    find: ' && !hiding?.has(sibling)',
+    replace: '',
+    ...TWINS,
+  },
+  {
+    name: 'no owner deletes a hidden entry',
+    rule: 'attempts-end-together',
+    file: 'replica/partition/partition-replica.js',
+    find: 'hidden.length > 0 &&',
+    replace: 'false &&',
+    test: ABANDONED,
   },
 ];

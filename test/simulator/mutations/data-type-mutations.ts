@@ -142,7 +142,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
     name: 'an outage keeps only the receipts of increments from around its beginning',
     rule: 'drop-on-proof',
     file: 'core/crdt/crdt-kind.js',
-    find: '!list.hasIncrements || isStable(timestampAt(expiredMs))',
+    find: 'isStable(timestampAt(expiredMs)) && !hiding?.has(sibling)',
     replace: `isStable(timestampAt(expiredMs)) || expiredPages(decoded, nowMs).some((first) =>
       !isStable(timestampAt(first.expiredMs)) && expiredMs - first.expiredMs > 2 * (first.expiredMs - timestampMs(first.timestamp)))`,
     checkers: ['data types'],
