@@ -10,7 +10,7 @@ import { type OpenedContext, openContext, sealContext } from '../../core/context
 import { onlyRemoves } from '../../core/crdt/operation.ts';
 import { type ObjectKey, objectKey } from '../../core/ids.ts';
 import { LWW_FOREVER } from '../../core/versions/kind.ts';
-import { EncodedReceipt } from '../../core/versions/receipt.ts';
+import type { EncodedReceipt } from '../../core/versions/receipt.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { PROOF_DELAY_MS } from '../../replica/expiry/lww-proof.ts';
 import type { AttemptKind, WriteToStore } from '../../replica/writes/client-write.ts';
@@ -33,7 +33,7 @@ import type { AppliedWrite, WriteChannels, WriteTask } from './write-messages.ts
 import { policyOf } from './write-policy.ts';
 
 export interface EventualDeps extends ReadDeps, StoreDeps {
-  readonly versions: Pick<NewVersions, 'digest'>;
+  readonly versions: Pick<NewVersions, 'receiptFor'>;
   readonly writeChannels: WriteChannels;
   readonly unique: () => string;
   readonly counts: WriteCounts;
@@ -200,8 +200,7 @@ function receiptsAfter(
   write: WriteToStore,
   { dot }: AppliedWrite,
 ): readonly EncodedReceipt[] {
-  const { idempotencyKey, change, receipts = NO_FACTS.receipts, timestamp = hlc.last } = write;
-  if (idempotencyKey === undefined || change.kind === 'operate') return receipts;
-  const others = receipts.filter((one) => !one.hasName(idempotencyKey));
-  return [EncodedReceipt.of({ idempotencyKey, tag: versions.digest(write), dot, timestamp }), ...others];
+  const { change, receipts = NO_FACTS.receipts, timestamp = hlc.last } = write;
+  const own = change.kind === 'operate' ? undefined : versions.receiptFor(write, dot, timestamp);
+  return own === undefined ? receipts : [own, ...receipts.filter((one) => !one.isSameWrite(own))];
 }

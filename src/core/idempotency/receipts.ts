@@ -8,11 +8,15 @@
  * A node that forwards a put may send it to several owners, so it names a put that has no `Idempotency-Key`
  * (`./forwarded-name.ts`). These receipts are counted apart: they never push out a client's.
  *
- * Why does a write inherit them even after their timeout? An owner that has stored a copy in time, and was then paused,
+ * The first attempt of a write that its client has retried may be stored at an owner that is cut off, and arrive after
+ * any number of later writes. So the receipt of a retry has a mark, and the latest 8 with that mark stay too, however
+ * many others follow them (rule retries-stay-remembered).
+ *
+ * Why does a write inherit these receipts even after their timeout? An owner that has stored a copy in time, and was then paused,
  * brings it any time later. Without the receipt, that copy would be a sibling, or outlive a delete. So a write omits
  * only those that are proven to be *spent*: see `repair/anti-entropy/spent-receipts.ts`.
  *
- * Laws, for either sort, with `r(H)` the latest 8 receipts of the writes `H`, one for each `Idempotency-Key`:
+ * Laws, for each of the three sorts, with `r(H)` the latest 8 receipts of the writes `H`, one for each `Idempotency-Key`:
  * 1. `r(A ∪ B) = r(r(A) ∪ r(B))`. So it does not matter in which order siblings are joined, or at which owner.
  * 2. If the sibling `b` replaces `a`, `b` has every receipt of `a` that is not spent, or 8 that are later.
  *
@@ -63,7 +67,7 @@ export function receiptsOf(siblings: readonly Sibling[], seen = NO_RECEIPTS): re
   return latestReceipts([...heads.map(timestamped), missing]);
 }
 
-/** The latest `count` receipts of either sort, one for each name. Each list has its latest one first. */
+/** The latest `count` receipts of each sort, one for each name. Each list has its latest one first. */
 export function latestReceipts(
   lists: readonly (readonly EncodedReceipt[])[],
   count = RECEIPTS_KEPT,
@@ -80,11 +84,22 @@ export function latestReceipts(
 export const receiptsStillDue = (holders: readonly ReceiptHolder[]): readonly EncodedReceipt[] =>
   latestReceipts(holders.map(timestamped), RECEIPTS_KEPT + 1);
 
-/** Returns a test that admits the first `count` receipts of either sort. */
+/** Returns a test that admits the first `count` receipts of each sort. That of a retry is also one of a client. */
 function quotaOfEachSort(count: number): (receipt: EncodedReceipt) => boolean {
   let clients = 0;
+  let retries = 0;
   let forwarded = 0;
-  return ({ isGenerated }) => (isGenerated ? forwarded++ : clients++) < count;
+  return ({ isGenerated, isRetry }) => {
+    if (isGenerated) return forwarded++ < count;
+    const isAmongRetries = isRetry && retries++ < count;
+    return clients++ < count || isAmongRetries;
+  };
+}
+
+/** Those of a write's inherited receipts that stay only because of their marks. */
+export function keptAsRetries(inherited: readonly EncodedReceipt[]): readonly EncodedReceipt[] {
+  if (inherited.length <= RECEIPTS_KEPT) return NO_RECEIPTS;
+  return inherited.filter(({ isGenerated }) => !isGenerated).slice(RECEIPTS_KEPT);
 }
 
 /** Whether later siblings have the receipts of one that goes (law 2). Otherwise they must stay without it. */
@@ -106,11 +121,12 @@ export function receiptWith(siblings: readonly Sibling[], idempotencyKey: string
   return undefined;
 }
 
-/** Whether the sibling has replaced 8 later writes of the receipt's sort. */
+/** Whether the sibling has replaced 8 later writes of the receipt's sort. Only retries evict that of a retry. */
 function isEvicted(receipt: EncodedReceipt, one: ReceiptHolder): boolean {
-  const { isGenerated } = receipt;
+  const { isGenerated, isRetry } = receipt;
   const own = ownReceipt(one, one.sibling.dot);
-  const last = one.receipts.filter((other) => other !== own && other.isGenerated === isGenerated)[RECEIPTS_KEPT - 1];
+  const isOfSort = (other: EncodedReceipt): boolean => (isRetry ? other.isRetry : other.isGenerated === isGenerated);
+  const last = one.receipts.filter((other) => other !== own && isOfSort(other))[RECEIPTS_KEPT - 1];
   return last !== undefined && compareReceipts(last, receipt) >= 0;
 }
 

@@ -14,7 +14,8 @@ const anyReceipt = fc.record({
   dot: anyDot,
   timestamp: fc.oneof(fc.constant(0), fc.maxSafeNat()).map((timestamp) => timestamp as Timestamp),
 });
-const anyReceipts = fc.array(anyReceipt, { minLength: 1 });
+const anyRetry = anyReceipt.map(({ sum: _, ...fields }) => ({ ...fields, isRetry: true }));
+const anyReceipts = fc.array(fc.oneof(anyReceipt, anyRetry), { minLength: 1 });
 
 function encoded(receipts: readonly EncodedReceipt[]): Uint8Array {
   const out = new ByteWriter();

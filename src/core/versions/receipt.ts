@@ -15,6 +15,8 @@ export interface Receipt {
   readonly tag: number;
   /** The value that an increment has left in a linearizable counter. Since folder format 7. */
   readonly sum?: number | undefined;
+  /** The write said that an earlier attempt may have been applied. Only in eventual buckets, since folder format 8. */
+  readonly isRetry?: boolean | undefined;
   readonly dot: Dot;
   /** When the coordinator accepted the write. `NO_TIMESTAMP` if no node knows that any more. */
   readonly timestamp: Timestamp;
@@ -24,14 +26,19 @@ export interface Receipt {
 export const GENERATED_PREFIX = '\0';
 
 const TAG_BYTES = 4;
-/** Precedes a sum. No dot begins with it, since members are numbered from 1. So other receipts need no flag. */
-const HAS_SUM = 0;
-/** {@link HAS_SUM} and the sign. */
-const SUM_PREFIX_BYTES = 2;
+/**
+ * Precedes a sum, or the mark of a retry. No dot begins with it, since members are numbered from 1. So other receipts
+ * need no flag.
+ */
+const HAS_EXTRA = 0;
+/** Stands in place of the sign of a sum, and no number follows it. */
+const RETRY_MARK = 2;
+/** {@link HAS_EXTRA}, and the sign or the mark. */
+const EXTRA_PREFIX_BYTES = 2;
 const scratch = new ByteWriter();
 
 /**
- * A receipt as a view of its bytes: name, tag, sum if any, dot and timestamp. An overwrite handles about a hundred
+ * A receipt as a view of its bytes: name, tag, sum or mark if any, dot and timestamp. An overwrite handles about a hundred
  * receipts, but only compares and copies them, so each field is decoded when it is asked for.
  *
  * It keeps its whole version in memory. To hold it for longer than a request, {@link EncodedReceipt.decode} it.
@@ -44,10 +51,11 @@ export class EncodedReceipt implements Receipt {
     readonly end: number,
   ) {}
 
-  static of({ idempotencyKey, tag, sum, dot, timestamp }: Receipt): EncodedReceipt {
+  static of({ idempotencyKey, tag, sum, isRetry, dot, timestamp }: Receipt): EncodedReceipt {
     const tagAt = scratch.reset().string(idempotencyKey).length;
     scratch.u32(tag);
-    if (sum !== undefined) scratch.u8(HAS_SUM).signed(sum);
+    if (sum !== undefined) scratch.u8(HAS_EXTRA).signed(sum);
+    else if (isRetry) scratch.u8(HAS_EXTRA).u8(RETRY_MARK);
     writeDot(scratch, dot);
     const bytes = scratch.varint(timestamp).copy();
     return new EncodedReceipt(bytes, 0, tagAt, bytes.length);
@@ -63,7 +71,13 @@ export class EncodedReceipt implements Receipt {
 
   get sum(): number | undefined {
     const at = this.tagAt + TAG_BYTES;
-    return this.bytes[at] === HAS_SUM ? new ByteReader(this.bytes.subarray(at + 1)).signed() : undefined;
+    if (this.bytes[at] !== HAS_EXTRA || this.isRetry) return undefined;
+    return new ByteReader(this.bytes.subarray(at + 1)).signed();
+  }
+
+  get isRetry(): boolean {
+    const at = this.tagAt + TAG_BYTES;
+    return this.bytes[at] === HAS_EXTRA && this.bytes[at + 1] === RETRY_MARK;
   }
 
   get dot(): Dot {
@@ -111,7 +125,8 @@ export class EncodedReceipt implements Receipt {
   }
 
   decode(): Receipt {
-    const { idempotencyKey, tag, sum, dot, timestamp } = this;
+    const { idempotencyKey, tag, sum, isRetry, dot, timestamp } = this;
+    if (isRetry) return { idempotencyKey, tag, isRetry, dot, timestamp };
     return sum !== undefined ? { idempotencyKey, tag, sum, dot, timestamp } : { idempotencyKey, tag, dot, timestamp };
   }
 
@@ -172,10 +187,11 @@ function afterReceipt(bytes: Uint8Array, tagAt: number): number {
   return afterInteger(bytes, timestamp);
 }
 
-/** Skips the tag, and the sum if there is one. Errors: DecodeError. */
+/** Skips the tag, and the sum or mark if there is one. Errors: DecodeError. */
 function dotAt(bytes: Uint8Array, tagAt: number): number {
   const at = tagAt + TAG_BYTES;
-  return bytes[at] === HAS_SUM ? afterInteger(bytes, at + SUM_PREFIX_BYTES) : at;
+  if (bytes[at] !== HAS_EXTRA) return at;
+  return bytes[at + 1] === RETRY_MARK ? at + EXTRA_PREFIX_BYTES : afterInteger(bytes, at + EXTRA_PREFIX_BYTES);
 }
 
 const afterInteger = (bytes: Uint8Array, start: number): number =>

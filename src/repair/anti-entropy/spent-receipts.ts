@@ -1,6 +1,6 @@
 import { type DotSet, EMPTY_DOTS, hasDot } from '../../core/causality/dot-set.ts';
-import { timestampMs } from '../../core/causality/timestamp.ts';
-import { inFlightMs } from '../../core/idempotency/receipts.ts';
+import { timestampAt, timestampMs } from '../../core/causality/timestamp.ts';
+import { inFlightMs, keptAsRetries, RECEIPTS_MS } from '../../core/idempotency/receipts.ts';
 import type { Epoch, Partition } from '../../core/ids.ts';
 import type { EncodedReceipt } from '../../core/versions/receipt.ts';
 import type { CausalStability, StabilityDeps } from './causal-stability.ts';
@@ -22,21 +22,38 @@ interface Progress {
 }
 
 /**
- * The receipt of a forwarded put is *spent* once this owner has applied every copy of the put (rule drop-on-proof).
+ * The receipt of a forwarded put or of a retry is *spent* once this owner has applied every copy of the write (rule
+ * drop-on-proof).
  *
- * The owner notes its causal clock. All requests in it have begun, so no node stores a copy of them after one more
+ * For a forwarded put, the owner notes its causal clock. All requests in it have begun, so no node stores a copy of them after one more
  * timeout. Once that moment is stable, all copies are in the causal clock, which accompanies each later write to the
  * other owners. The proof depends on no wall clock, and uses only the syncs that happen anyway.
+ *
+ * The attempts of a client may be minutes apart. So the receipt of a retry waits as it would in a tombstone: until the
+ * end of its life is stable.
  */
 export class SpentReceipts {
   private readonly progress = new Map<Partition, Progress>();
 
   constructor(
     private readonly deps: Pick<StabilityDeps, 'clock' | 'peerClocks' | 'currentView' | 'replicas'>,
-    private readonly stability: Pick<CausalStability, 'hasWritesUntil'>,
+    private readonly stability: Pick<CausalStability, 'hasWritesUntil' | 'isStable'>,
   ) {}
 
-  withoutSpent(partition: Partition, receipts: readonly EncodedReceipt[]): readonly EncodedReceipt[] {
+  /** `inherited`: the receipts that a write takes from those that it replaces. */
+  withoutSpent(partition: Partition, inherited: readonly EncodedReceipt[]): readonly EncodedReceipt[] {
+    const receipts = this.withoutSpentForwards(partition, inherited);
+    const spent = keptAsRetries(inherited).filter((one) => this.isSpentRetry(partition, one));
+    return spent.length === 0 ? receipts : receipts.filter((one) => !spent.includes(one));
+  }
+
+  private isSpentRetry(partition: Partition, receipt: EncodedReceipt): boolean {
+    const endMs = timestampMs(receipt.timestamp) + RECEIPTS_MS;
+    if (endMs > this.deps.peerClocks.nowMs()) return false;
+    return this.stability.isStable(partition, timestampAt(endMs), undefined, inFlightMs([receipt]));
+  }
+
+  private withoutSpentForwards(partition: Partition, receipts: readonly EncodedReceipt[]): readonly EncodedReceipt[] {
     if (!receipts.some(({ isGenerated }) => isGenerated)) return receipts;
     const settled = this.settled(partition);
     // Dropping a settled receipt earlier would be safe, but would save nothing: if a write lacks a receipt that has not

@@ -26,7 +26,7 @@ import { touchValues } from './touch-values.ts';
 export interface NewVersionsDeps extends CrdtOperationsDeps {
   readonly hlc: Pick<HybridClock, 'next' | 'observe' | 'reserve'>;
   readonly checksum32: (bytes: Uint8Array) => number;
-  /** Omits the receipts of forwarded puts of which this owner has applied every copy. */
+  /** Omits the inherited receipts of forwarded puts and retries of which this owner has applied every copy. */
   readonly withoutSpent?: (partition: Partition, receipts: readonly EncodedReceipt[]) => readonly EncodedReceipt[];
 }
 
@@ -93,10 +93,12 @@ export class NewVersions {
     const replaced = before.siblings.filter(
       (one) => hasDot(covered, one.dot) || (isLww && headOf(one.version).isTombstone),
     );
-    const all = this.receipts(write, dot, replaced, covered, timestamp);
+    const all = inheritedReceipts(write, replaced, covered, timestamp);
     // A sibling that stays may be another copy of a put that the client has read. Only the receipt makes it lose.
     const mayDrop = owned !== undefined && replaced.length === before.siblings.length;
-    const receipts = mayDrop && withoutSpent !== undefined ? withoutSpent(owned, all) : all;
+    const inherited = mayDrop && withoutSpent !== undefined ? withoutSpent(owned, all) : all;
+    const own = this.receiptFor(write, dot, timestamp);
+    const receipts = own === undefined ? inherited : [own, ...inherited];
     const isTombstone = change.kind === 'delete';
     if (isTombstone && receipts.length === 0 && timestamp > lwwUntil(key)) return undefined;
     const lifeMs = isTombstone && receipts.length > 0 ? receiptsLifeMs(receipts) : ttlMs;
@@ -133,23 +135,12 @@ export class NewVersions {
     return receipt && { dots: [receipt.dot], digest: receipt.tag };
   }
 
-  /** The write's own receipt, if it has one, and those that it inherits. */
-  private receipts(
-    write: ClientWrite,
-    dot: Dot,
-    replaced: readonly Sibling[],
-    covered: DotSet,
-    timestamp: Timestamp,
-  ): readonly EncodedReceipt[] {
-    const { idempotencyKey } = write;
-    // Legacy: older contexts have receipts without timestamps. This can go with those in `readFacts`.
-    const seen = write.receipts
-      ?.filter((one) => hasDot(covered, one.dot))
-      .map((one) => (one.hasTimestamp ? one : withTimestamp(one, timestamp)));
-    const earlier = receiptsOf(replaced, seen);
-    return idempotencyKey === undefined
-      ? earlier
-      : [EncodedReceipt.of({ idempotencyKey, tag: this.digest(write), dot, timestamp }), ...earlier];
+  /** The receipt of a put or delete. Undefined if it has no `Idempotency-Key`. */
+  receiptFor(write: ClientWrite, dot: Dot, timestamp: Timestamp): EncodedReceipt | undefined {
+    const { idempotencyKey, attempt } = write;
+    if (idempotencyKey === undefined) return undefined;
+    const isRetry = attempt === 'retry' && this.deps.folder?.hasLatestFormat === true;
+    return EncodedReceipt.of({ idempotencyKey, tag: this.digest(write), isRetry, dot, timestamp });
   }
 
   /**
@@ -169,6 +160,19 @@ export class NewVersions {
       out.string('').u32(checksum32(encodeOperation(withRoundedNumbers(change.operation))));
     return checksum32(out.view()) >>> 0;
   }
+}
+
+function inheritedReceipts(
+  { receipts }: ClientWrite,
+  replaced: readonly Sibling[],
+  covered: DotSet,
+  timestamp: Timestamp,
+): readonly EncodedReceipt[] {
+  // Legacy: older contexts have receipts without timestamps. This can go with those in `readFacts`.
+  const seen = receipts
+    ?.filter((one) => hasDot(covered, one.dot))
+    .map((one) => (one.hasTimestamp ? one : withTimestamp(one, timestamp)));
+  return receiptsOf(replaced, seen);
 }
 
 /** What an LWW put without a context replaces: not all siblings, since later writes may have arrived before it. */

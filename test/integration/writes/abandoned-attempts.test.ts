@@ -4,7 +4,7 @@ import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import { decodeContainer } from '../../../src/core/causality/container.ts';
 import type { Step } from '../../../src/core/crdt/operation.ts';
 import { type NodeId, objectKey, partition } from '../../../src/core/ids.ts';
-import type { CrdtType } from '../../../src/core/versions/version.ts';
+import { type CrdtType, headWithReceipts } from '../../../src/core/versions/version.ts';
 import { PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../../../src/rpc/protocol.ts';
 import { add, assign, increment, remove as removal } from '../../support/crdts.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
@@ -322,5 +322,64 @@ describe('a duplicate entry', () => {
     await call(operation('set', removal('tea')));
     await heal();
     expect(await read()).toEqual(['["tea"]']);
+  });
+});
+
+describe.each([3, 5])('on %i nodes, the first attempt of a retried write', (nodes) => {
+  it.each([true, false])('does not outlive twelve puts and a delete (with contexts: %s)', async (hasContexts) => {
+    const { other, readAt, call, retryElsewhere, heal, read } = await start(nodes);
+    const update = async (value: string) =>
+      put('k', value, { context: hasContexts ? (await readAt(other, 2)).context : undefined });
+    await call(put('k', 'v0', { w: 'all' }));
+    await retryElsewhere(await update('v1'));
+    for (let i = 2; i < 14; i++) await call(await update(`v${i}`));
+    await call(remove('k'));
+    await heal();
+    expect(await read()).toEqual([]);
+  });
+
+  it('erases nothing if it is a delete that begins twelve puts later', async () => {
+    const { stalled, other, outsider, write, firstAttempt, call, read } = await start(nodes);
+    const first = firstAttempt(remove('k'));
+    await write(outsider || other, { ...first, ageMs: 500 });
+    for (let i = 0; i < 12; i++) await call(put('k', `v${i}`));
+    await write(stalled, first);
+    expect(await read()).toEqual(['v11']);
+  });
+});
+
+describe('the receipts of retries', () => {
+  async function afterRetries(isMixed = false) {
+    const started = await start(3, isMixed);
+    const { other, write, firstAttempt, call, siblingsAt } = started;
+    for (let i = 0; i < 12; i++) await write(other, { ...firstAttempt(put('k', 'retried')), ageMs: 500 });
+    for (let i = 0; i < 12; i++) await call(put('k', 'later'));
+    const receipts = () => siblingsAt(other).map(({ version }) => headWithReceipts(version).receipts.length);
+    /** The first put asks for the proof, and the second one finds it. */
+    const overwriteLater = async () => {
+      for (const ms of [RECEIPTS_GONE_MS, 6000]) {
+        await started.cluster.pass(ms);
+        await call(put('k', 'last'));
+      }
+    };
+    return { ...started, receipts, overwriteLater };
+  }
+
+  it('are limited to eight beside the others, and go once no other attempt can arrive', async () => {
+    const { receipts, overwriteLater } = await afterRetries();
+    expect(receipts()).toEqual([1 + 8 + 8]);
+    await overwriteLater();
+    expect(receipts()).toEqual([1 + 8]);
+  });
+
+  it('stay while an owner is cut off', async () => {
+    const { receipts, cutOff, overwriteLater } = await afterRetries();
+    cutOff();
+    await overwriteLater();
+    expect(receipts()).toEqual([1 + 8 + 8]);
+  });
+
+  it('have no mark while a member runs the previous release', async () => {
+    expect((await afterRetries(true)).receipts()).toEqual([1 + 8]);
   });
 });

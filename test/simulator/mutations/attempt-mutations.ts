@@ -3,6 +3,7 @@ import type { Mutation } from './mutation.ts';
 const ABANDONED = 'test/integration/writes/abandoned-attempts.test.ts';
 const FINAL = { rule: 'final-timestamps', test: ABANDONED } as const;
 const TWINS = { rule: 'attempts-end-together', test: 'src/core/crdt/duplicate-entries.slow.test.ts' } as const;
+const RETRIES = { rule: 'retries-stay-remembered', test: ABANDONED } as const;
 
 /** What keeps an abandoned attempt from doing harm. */
 export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
@@ -98,5 +99,19 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
     find: 'hidden.length > 0 &&',
     replace: 'false &&',
     test: ABANDONED,
+  },
+  {
+    name: 'later writes evict the receipt of a retry like any other',
+    file: 'core/idempotency/receipts.js',
+    find: ' || isAmongRetries',
+    replace: '',
+    ...RETRIES,
+  },
+  {
+    name: 'the receipt of a retry goes because time has passed',
+    file: 'repair/anti-entropy/spent-receipts.js',
+    find: 'return this.stability.isStable(',
+    replace: 'return true || this.stability.isStable(',
+    ...RETRIES,
   },
 ];

@@ -62,7 +62,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
     name: 'a removal takes away what its client had not seen',
     rule: 'crdt-counts-once',
     file: 'core/crdt/apply-operation.js',
-    find: 'if (context === undefined || hasDot(context, one.sibling.dot))',
+    find: '(context === undefined || hasDot(context, one.sibling.dot)) && ',
     replace: '',
     checkers: ['data types'],
     seedsMax: 1,
