@@ -29,7 +29,8 @@ interface Copy {
  * effect.
  *
  * 1. What was acknowledged or shown has taken effect.
- * 2. A member, register or increment is there unless a write that had seen it has removed or replaced it.
+ * 2. A member, register or increment is there unless a write that had seen it, or its copy from another attempt, has
+ *    removed or replaced it.
  * 3. A counter is the sum of these increments, each counted once.
  * 4. All owners have the same, and show it to readers.
  * 5. Nothing is left of a value that has expired.
@@ -99,7 +100,7 @@ function checkKey(simulation: Simulation, key: ObjectKey): void {
 class Expected {
   /** Members and registers. */
   private readonly parts: readonly DecodedEntry[];
-  /** Those of them that no lost write has added or removed. */
+  /** Those of them that no lost write has added or removed, and that cannot be hidden. */
   private readonly certain: readonly DecodedEntry[];
 
   constructor(
@@ -112,9 +113,34 @@ class Expected {
       .flatMap(({ added }) => added)
       .filter(({ entry: part }) => ['member', 'register'].includes(part.kind));
     this.parts = all.filter((one) => !events.some((event) => this.removes(event, one)));
-    this.certain = this.parts.filter(
+    const sure = this.parts.filter(
       (one) => !lost.some((event) => event.added.includes(one) || this.removes(event, one)),
     );
+    const gone = all.filter((one) => !sure.includes(one));
+    this.certain = sure.filter((one) => !this.mayBeHidden(one, gone, sure));
+  }
+
+  /**
+   * The attempts of one request live and die together. So a part may be hidden if the like part of another attempt is
+   * gone: through a removal, or because a later part has replaced it, which is then shown in the place of both.
+   */
+  private mayBeHidden(one: DecodedEntry, gone: readonly DecodedEntry[], sure: readonly DecodedEntry[]): boolean {
+    const hasGoneTwin = (part: DecodedEntry): boolean => gone.some((other) => this.areTwins(part, other));
+    if (!hasGoneTwin(one)) return false;
+    const { operations } = this.simulation.dataTypes;
+    const isRemovedBy = ({ isDelete, request }: TypedEvent): boolean =>
+      isDelete ||
+      operations.some(
+        ({ id, steps }) => id === request && steps.some((step) => step.kind === 'remove' && takesAway(step, one)),
+      );
+    const isReplaced = sure.some((other) => isLike(one, other) && !hasGoneTwin(other));
+    return isReplaced || [...this.events, ...this.lost].some(isRemovedBy);
+  }
+
+  private areTwins(one: DecodedEntry, other: DecodedEntry): boolean {
+    const requestOf = (part: DecodedEntry): number | undefined =>
+      [...this.events, ...this.lost].find(({ added }) => added.includes(part))?.request;
+    return isLike(one, other) && requestOf(one) === requestOf(other);
   }
 
   /** For a person. Undefined: there is none. */
@@ -213,6 +239,12 @@ class Expected {
 
 const membersOf = (entries: readonly DecodedEntry[]): readonly string[] =>
   entries.flatMap(({ entry }) => (entry.kind === 'member' ? entry.member : []));
+
+/** Whether the two are the same member, or registers of the same field. */
+function isLike({ entry: one }: DecodedEntry, { entry: other }: DecodedEntry): boolean {
+  if (one.field !== other.field) return false;
+  return one.kind === 'member' ? other.kind === 'member' && one.member === other.member : one.kind === other.kind;
+}
 
 /** The context that a blind write has read. */
 const readBy = ({ write }: TypedEvent): DotSet | undefined => (write?.isBlind ? write.context : undefined);
