@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { latencyOverAllSeeds } from '../simulator/checkers/latency.ts';
 import { RACE_SCENARIOS } from '../simulator/scenarios/race-scenarios.ts';
+import { RETRY_SCENARIOS } from '../simulator/scenarios/retry-scenarios.ts';
 import { poolOfSuite, QUICK_SEEDS, RUN_OPTIONS, seeds, testSeeds } from '../simulator/seed-tests.ts';
 import { Tally } from '../simulator/totals.ts';
 import { times } from '../support/times.ts';
@@ -18,7 +19,7 @@ describe('seeds that concentrate on races, on a bad node, or on large collection
     expect(latencyOverAllSeeds(tally)).toEqual([]);
   });
 
-  it.each([...RACE_SCENARIOS])('%s', RUN_OPTIONS, async (_, plan) => {
+  it.each([...RACE_SCENARIOS, ...RETRY_SCENARIOS])('%s', RUN_OPTIONS, async (_, plan) => {
     expect(await pool.run({ seed: plan.seed, plan, twice: false })).toMatchObject({ violations: [] });
   });
 });

@@ -30,6 +30,8 @@ export interface SimulateOptions {
 export const USAGE = `usage: npm run simulate -- [options]
   --seed N      the first seed, 0 to 4294967295 (default: drawn at random, and printed)
   --dense       draw short runs of racing writes and retries, in place of long ones with every kind of fault
+  --races       draw only the dense runs with racing puts and deletes
+  --retries     draw only the dense runs with abandoned operations on counters, sets and maps
   --bad-node    draw runs with one bad node, in which the clients of the others must not wait for it
   --with A,B    switch these workloads and faults on; if a workload is named, the other workloads are off
   --collections the same as --with collections
@@ -69,7 +71,7 @@ export function parseOptions(args: readonly string[], cores: number, isCi: boole
   }
 }
 
-const KINDS = ['dense', 'bad-node'] as const satisfies readonly PlanKind[];
+const KINDS = ['dense', 'races', 'retries', 'bad-node'] as const satisfies readonly PlanKind[];
 const text = { type: 'string' } as const;
 const NUMBERS = {
   seed: { least: 0, most: SEED_MAX, isWhole: true },
@@ -83,6 +85,8 @@ const OPTIONS = {
   'no-shrink': { type: 'boolean' },
   trace: { type: 'boolean' },
   dense: { type: 'boolean' },
+  races: { type: 'boolean' },
+  retries: { type: 'boolean' },
   'bad-node': { type: 'boolean' },
   collections: { type: 'boolean' },
 } as const;
@@ -108,7 +112,7 @@ function defaultRuns(trace: boolean, isTimed: boolean): number | undefined {
 
 function conflict({ trace, kind, plan, runs, seed, report, features }: SimulateOptions): string | undefined {
   if (features.length > 0 && (plan !== undefined || kind !== 'ordinary'))
-    return '--with is about ordinary seeds: it goes without --plan, --dense and --bad-node';
+    return '--with is about ordinary seeds: it goes without --plan, and without other kinds such as --dense';
   if (plan !== undefined && seed !== undefined) return '--plan and --seed exclude each other: a plan has its seed';
   if (plan !== undefined && kind !== 'ordinary') return `--plan and --${kind} exclude each other: a plan is not drawn`;
   if (trace && plan === undefined && runs !== 1) return '--trace prints one run: it goes with --runs 1';

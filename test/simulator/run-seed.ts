@@ -23,6 +23,7 @@ import { checkListings } from './checkers/listings.ts';
 import { checkRaces } from './checkers/races.ts';
 import { checkReads } from './checkers/reads.ts';
 import { checkRemains } from './checkers/remains.ts';
+import { checkRetries } from './checkers/retries.ts';
 import { checkClocks, checkContents, checkMinting } from './checkers/stored-data.ts';
 import { checkWriteContexts } from './checkers/write-contexts.ts';
 import {
@@ -63,6 +64,7 @@ const STATE_CHECKERS = [
 const CHECKERS = [
   checkLinearizableKeys,
   checkRaces,
+  checkRetries,
   checkMinting,
   checkDeadlines,
   checkQuorums,

@@ -48,6 +48,7 @@ import { LargeCollections } from './workloads/large-collections.ts';
 import { LinearizableKeys } from './workloads/linearizable-keys.ts';
 import { RacingClients } from './workloads/racing-clients.ts';
 import { RedisClients } from './workloads/redis/redis-clients.ts';
+import { RetryingClients } from './workloads/retries/retrying-clients.ts';
 import { batchesOf } from './workloads/sending.ts';
 import { settingsWorkloads } from './workloads/settings/workloads.ts';
 import { endCollections } from './workloads/space/end-collections.ts';
@@ -113,6 +114,7 @@ export class Simulation {
   readonly linearizable: LinearizableKeys;
   readonly collections: LargeCollections;
   readonly racing: RacingClients;
+  readonly retrying: RetryingClients;
   readonly churn: Churn;
   readonly workloads: readonly Workload[];
   readonly feeds: FeedReaders;
@@ -171,7 +173,7 @@ export class Simulation {
           splicedBytes: plan.shape.splicedBytes,
           clock: { ...(plan.shape.clocks[index] ?? { rate: 1, offsetMs: 0 }) },
           observer: {
-            minted: (event, change) => this.minted(event, change),
+            minted: (event, change) => this.minted(event, change, this.machine(index)),
             stored: (key) => this.racing.majorities.stored(this.machine(index), key),
             unreadable: (error) => this.unreadable(error),
             log: (id, level, message, fields) => this.logged(id, level, message, fields),
@@ -188,6 +190,7 @@ export class Simulation {
     this.linearizable = new LinearizableKeys(this, plan.agreedOperations ?? []);
     this.collections = new LargeCollections(this, plan.collectionOperations ?? []);
     this.racing = new RacingClients(this, plan.racingOperations ?? []);
+    this.retrying = new RetryingClients(this, plan.retriedOperations ?? []);
     this.churn = new Churn(this, plan.waves ?? []);
     this.workloads = [
       ...settingsWorkloads(this),
@@ -196,6 +199,7 @@ export class Simulation {
       this.linearizable,
       this.collections,
       this.racing,
+      this.retrying,
       this.churn,
       new Backups(this),
       new RedisClients(this),
@@ -359,11 +363,13 @@ export class Simulation {
   }
 
   private async settle(): Promise<void> {
-    await this.until(Math.max(LAG_MS_MAX, this.network.lateUntilMs - this.world.nowMs), () => false);
+    const lateUntilMs = Math.max(this.network.lateUntilMs, this.retrying.endMs);
+    await this.until(Math.max(LAG_MS_MAX, lateUntilMs - this.world.nowMs), () => false);
     await this.until(REQUEST_MS_MAX, () => this.racing.isIdle);
     // A node hears of a change of owners only after the late messages before it.
     await this.until(REQUEST_MS_MAX, () => isStateEverywhere(this));
     await this.converge();
+    await this.retrying.finish();
   }
 
   private async probeAndRest(atRest: () => void): Promise<void> {
@@ -539,10 +545,10 @@ export class Simulation {
     this.tally.note('write-backs of reads', stats.writtenBack);
   }
 
-  private minted(event: Minted, change: MintedChange): void {
+  private minted(event: Minted, change: MintedChange, machine: Machine): void {
     if (event.write !== undefined) this.tally.note(storedState(event.write.change));
     const workload = this.workloadOf(event.key);
-    if (workload !== undefined) return workload.minted(event, change);
+    if (workload !== undefined) return workload.minted(event, change, machine);
     if (event.asFallback) this.tally.note('a fallback coordinated a write');
     if (event.replaced.length > 1) this.tally.note('a write replaced several siblings');
     if (event.write === undefined) this.tally.note('an owner deleted losers in a merge');

@@ -279,7 +279,7 @@ export const REQUIRED_STATES: readonly string[] = [
   'log: the new owners have all of the partition: its copy here is dropped',
 ];
 
-const REQUIRED_DENSE_STATES: readonly string[] = [
+const REQUIRED_RACE_STATES: readonly string[] = [
   ...['differ', 'lost', 'empty', 'back', 'racing puts', 'flips', 'agreement'].map(judgedBy),
   'a racing write was acknowledged',
   'a retry was stored again',
@@ -289,6 +289,12 @@ const REQUIRED_DENSE_STATES: readonly string[] = [
   'crash: power cut',
   'a folder was emptied',
   'a move began',
+];
+
+const REQUIRED_RETRY_STATES: readonly string[] = [
+  ...['lost update', 'exact value', 'early expiry', 'removed update'].map(judgedBy),
+  'a call of a retrying client was acknowledged',
+  'an operation was stored twice',
 ];
 
 const TIMED_IN_ALL_BUCKETS = ['GET', 'PUT', 'keyed PUT', 'DELETE', 'batch'];
@@ -302,7 +308,9 @@ const REQUIRED_BAD_NODE_STATES: readonly string[] = [
 
 const REQUIRED: Readonly<Record<PlanKind, readonly string[]>> = {
   ordinary: REQUIRED_STATES,
-  dense: REQUIRED_DENSE_STATES,
+  dense: [...REQUIRED_RACE_STATES, ...REQUIRED_RETRY_STATES],
+  races: REQUIRED_RACE_STATES,
+  retries: REQUIRED_RETRY_STATES,
   'bad-node': REQUIRED_BAD_NODE_STATES,
 };
 

@@ -3,7 +3,9 @@ import { drawLinearizableOperations } from '../workloads/linearizable-keys.ts';
 import type { RacingOperation } from '../workloads/racing-clients.ts';
 import { Dice, mix } from '../world/chance.ts';
 import { CALM } from '../world/simulated-network.ts';
+import { linksOf } from './links.ts';
 import type { ClusterShape, Fault, Plan } from './plan.ts';
+import { drawRetryPlan } from './retry-plan.ts';
 
 /** Mixed into the seed. */
 const DENSE = 670_067;
@@ -13,12 +15,18 @@ const RACES = 10;
 /** A key remembers eight receipts, and a retry is promised nothing beyond them. */
 const WRITES_MAX = 8;
 const LINEARIZABLE_MAX = 60;
+/** The share of the seeds that draw abandoned operations on counters, sets and maps. */
+const RETRY_SHARE = 0.35;
+
+export function drawDensePlan(seed: number): Plan {
+  return new Dice(mix(seed, DENSE) + 2).chance(RETRY_SHARE) ? drawRetryPlan(seed) : drawRacePlan(seed);
+}
 
 /**
  * A short run in which nearly every request races another one, among messages that are late by more than a hedge delay.
  * Each eventual key gets only a few writes, because a further blind write would excuse any loss before it.
  */
-export function drawDensePlan(seed: number): Plan {
+export function drawRacePlan(seed: number): Plan {
   const dice = new Dice(mix(seed, DENSE));
   // With room for one value, a put that has read one owner often finds its key full, and then reads a majority.
   const fillsKeys = new Dice(mix(seed, DENSE) + 1).chance(0.05);
@@ -204,10 +212,4 @@ function drawOutages(dice: Dice, { nodes, n, upgraded }: ClusterShape, healMs: n
   };
   const upgrade = upgraded === undefined ? [] : [crash(0, between(dice, START_MS, 0.4 * healMs), 10)];
   return [...upgrade, ...Array.from({ length: dice.pick([0, 0, 0, 1, 2, 4]) }, outage)];
-}
-
-/** From the node to all others, and back. */
-function linksOf(node: number, nodes: number): readonly (readonly [from: number, to: number])[] {
-  const others = Array.from({ length: nodes }, (_, other) => other).filter((other) => other !== node);
-  return others.flatMap((other) => [[node, other] as const, [other, node] as const]);
 }

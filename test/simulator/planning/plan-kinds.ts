@@ -1,13 +1,16 @@
 import { drawBadNodePlan } from './bad-node-plan.ts';
-import { drawDensePlan } from './dense-plan.ts';
+import { drawDensePlan, drawRacePlan } from './dense-plan.ts';
 import { drawPlan } from './draw-plan.ts';
 import type { Plan } from './plan.ts';
+import { drawRetryPlan } from './retry-plan.ts';
 import type { Feature } from './swarm.ts';
 
 /** What a seed can draw. Each kind but the first has an option of its name. */
 const PLAN_KINDS = {
   ordinary: drawPlan,
   dense: drawDensePlan,
+  races: drawRacePlan,
+  retries: drawRetryPlan,
   'bad-node': drawBadNodePlan,
 } as const;
 

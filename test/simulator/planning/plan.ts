@@ -7,6 +7,7 @@ import type { Wave } from '../workloads/churn.ts';
 import type { LinearizableOperation } from '../workloads/linearizable-keys.ts';
 import type { RacingOperation } from '../workloads/racing-clients.ts';
 import type { RedisOperation } from '../workloads/redis/redis-plan.ts';
+import type { RetriedOperation } from '../workloads/retries/calls.ts';
 import type { AdminOperation } from '../workloads/settings/admin-plan.ts';
 import type { DeletionOperation } from '../workloads/settings/deletion-plan.ts';
 import type { PropertyOperation } from '../workloads/settings/property-plan.ts';
@@ -54,6 +55,8 @@ export interface Plan {
   readonly redisOperations?: readonly RedisOperation[];
   /** Writes and retries that race each other. Left out: none. */
   readonly racingOperations?: readonly RacingOperation[];
+  /** Calls for counters, sets and maps whose first attempts are abandoned. Left out: none. */
+  readonly retriedOperations?: readonly RetriedOperation[];
   /** Left out: no backups are taken. */
   readonly backupRounds?: readonly BackupRound[];
   /** The run ends as soon as the owners agree, without probes and without a time of rest. */

@@ -1,0 +1,184 @@
+import type { Step } from '../../../src/core/crdt/operation.ts';
+import type { ObjectKey } from '../../../src/core/ids.ts';
+import type { Excuse } from '../excuses.ts';
+import type { Simulation } from '../simulation.ts';
+import { NEVER } from '../workloads/race.ts';
+import { type Call, describeCall, type KeyHistory, type Read } from '../workloads/retries/calls.ts';
+import { digitOf, digitsOf } from '../workloads/typed-operations.ts';
+import { CallOrder, isPlainIncrement, lastStoredMs, setsExpiry } from './call-order.ts';
+
+/** An addition, assignment or increment. */
+interface Update {
+  readonly call: Call;
+  readonly step: Exclude<Step, { kind: 'remove' }>;
+}
+
+/**
+ * The promises about counters, sets and maps whose clients abandon attempts. They hold for every read of a majority,
+ * and for the converged replicas. The first three have no excuse.
+ *
+ * - `lost update`: An acknowledged update is there, unless a removal or delete may have seen it, or it may have
+ *   expired. An assignment may also give way to one that does not precede it.
+ * - `early expiry`: A value expires no sooner than some call says that no acknowledged call follows.
+ * - `exact value`: Each increment counts once at most, and nothing is shown that nobody has sent.
+ * - `late expiry`: A value expires no later than some such call says.
+ * - `removed update`: An update is gone if an acknowledged removal or delete must have seen it.
+ */
+export function checkRetries(simulation: Simulation): void {
+  for (const [key, history] of simulation.retrying.histories) new RetryChecker(simulation, key, history).check();
+}
+
+class RetryChecker {
+  private readonly order: CallOrder;
+  private readonly calls: readonly Call[];
+  private readonly updates: readonly Update[];
+
+  constructor(
+    private readonly simulation: Simulation,
+    private readonly key: ObjectKey,
+    private readonly history: KeyHistory,
+  ) {
+    this.order = new CallOrder(simulation.plan.shape);
+    this.calls = history.calls;
+    this.updates = history.calls.flatMap((call) =>
+      call.operation.steps.flatMap((step) => (step.kind === 'remove' ? [] : { call, step })),
+    );
+  }
+
+  check(): void {
+    for (const read of this.history.reads) {
+      const possible = this.updates.filter(({ call }) => this.order.mayShow(call, read));
+      const shown = possible.filter(({ step }) => shows(read, step));
+      this.checkExact(read, shown);
+      const needed = this.updates.filter((update) => this.mustStay(update, read));
+      this.checkLost(read, needed, shown);
+      if (needed.length > 0 && read.fields.size > 0) this.checkExpiry(read);
+      this.checkRemoved(read, shown);
+    }
+  }
+
+  private checkExact(read: Read, shown: readonly Update[]): void {
+    this.simulation.tally.judged('exact value');
+    for (const [field, content] of read.fields) {
+      const steps = shown.map(({ step }) => step).filter((step) => step.field === field);
+      const sum = steps.reduce((total, step) => total + (step.kind === 'increment' ? step.by : 0), 0);
+      const hasMember = (member: string): boolean =>
+        steps.some((step) => step.kind === 'add' && step.member === member);
+      const isSent = Array.isArray(content) ? content.every(hasMember) : steps.length > 0;
+      const what = `${read.name} shows ${field} ${content}`;
+      if (typeof content === 'number' ? content !== sum : !isSent)
+        this.report('exact value', `${what}, which the calls do not come to`);
+      else if (content === 0) this.report('removed update', what, this.whyZero(field));
+    }
+  }
+
+  private checkLost(read: Read, needed: readonly Update[], shown: readonly Update[]): void {
+    this.simulation.tally.judged('lost update', needed.length);
+    const lost = needed.find(({ call, step }) => {
+      if (shows(read, step)) return false;
+      const winner = shown.find((other) => other.step.kind === 'assign' && other.step.field === step.field);
+      return winner === undefined || this.precedes(winner.call, call);
+    });
+    if (lost === undefined) return;
+    const { field, kind } = lost.step;
+    const instead = kind === 'add' ? '' : `, and shows ${read.fields.get(field)}`;
+    this.report('lost update', `${read.name} misses ${describeCall(lost.call)}${instead}`);
+  }
+
+  private checkExpiry(read: Read): void {
+    const { order } = this;
+    this.simulation.tally.judged('early expiry');
+    const setters = this.calls.filter((call) => setsExpiry(call) && order.mayShow(call, read));
+    const isOverruled = (call: Call): boolean =>
+      setters.some((later) => order.isDue(later, read) && this.precedes(call, later));
+    const latest = setters.filter((call) => !isOverruled(call));
+    const what = `${read.name} expires at ${read.expiresMs}, after ${latest.map(describeCall).join(' and ')}`;
+    if (latest.every((call) => read.expiresMs < this.earliestEndMs(call))) return this.report('early expiry', what);
+    if (latest.some((call) => read.expiresMs <= this.latestEndMs(call))) return;
+    const isLate = (call: Call): boolean => isPlainIncrement(call) && lastStoredMs(call) > order.untilMs(call);
+    const isExcused = read.expiresMs === NEVER && setters.some(isLate);
+    this.report('late expiry', what, isExcused ? 'a late increment removed the expiry' : undefined);
+  }
+
+  private checkRemoved(read: Read, shown: readonly Update[]): void {
+    const { order } = this;
+    const removalOf = ({ call, step }: Update): Call | undefined =>
+      this.calls.find((other) => removes(other, step) && order.isDue(other, read) && order.mustSee(other, call));
+    this.simulation.tally.judged('removed update', shown.length);
+    for (const update of shown) {
+      const { call, step } = update;
+      const removal = removalOf(update);
+      if (removal === undefined) continue;
+      // A member is shown for any of its additions.
+      const equals = shown.filter((other) => JSON.stringify(other.step) === JSON.stringify(step));
+      if (equals[0] !== update || !equals.every(removalOf)) continue;
+      const what = `${read.name} shows ${describeCall(call)}, which ${describeCall(removal)} has removed`;
+      const excuse = equals.map((one) => this.whyBack(one)).find(Boolean);
+      this.report('removed update', what, excuse);
+    }
+  }
+
+  private mustStay({ call, step }: Update, read: Read): boolean {
+    const { order } = this;
+    if (!order.isDue(call, read)) return false;
+    const others = this.calls.filter((other) => order.mayShow(other, read));
+    if (others.some((other) => other !== call && removes(other, step) && order.maySee(other, call))) return false;
+    return !others.some((other) => !this.precedes(other, call) && this.mayHaveExpired(other, read));
+  }
+
+  /** Whether the `ttl` of the call may have run out before the read, and before a later call has set another expiry. */
+  private mayHaveExpired(call: Call, read: Read): boolean {
+    const { order } = this;
+    const endMs = this.earliestEndMs(call) - order.skewMs;
+    const isInTime = (later: Call): boolean =>
+      (read.reach === 'all' ? later.acknowledgedMs : later.majorityAcknowledgedMs) < endMs;
+    const isLifted = this.calls.some((later) => setsExpiry(later) && this.precedes(call, later) && isInTime(later));
+    return endMs <= read.endedMs && !isLifted;
+  }
+
+  private precedes(first: Call, second: Call): boolean {
+    if (first === second) return false;
+    return this.order.precedesByClocks(first, second) || this.order.precedesByRead(first, second);
+  }
+
+  /** No clock is behind that of the world. */
+  private earliestEndMs({ beganMs, operation: { ttlMs = NEVER } }: Call): number {
+    return beganMs + ttlMs - 2;
+  }
+
+  private latestEndMs(call: Call): number {
+    return this.order.untilMs(call) + (call.operation.ttlMs ?? NEVER) + this.order.skewMs;
+  }
+
+  private whyZero(field: string): Excuse | undefined {
+    const isTwice = this.updates.some(({ call, step }) => step.field === field && call.copies.length > 1);
+    return isTwice ? 'a removed counter returned as 0' : undefined;
+  }
+
+  /** Why a second copy of a member or register may be shown after a removal has taken the first. */
+  private whyBack({ call, step }: Update): Excuse | undefined {
+    const { copies } = call;
+    if (step.kind === 'increment' || copies.length < 2) return undefined;
+    if (this.simulation.plan.shape.upgraded !== undefined) return 'an element returned during an upgrade';
+    if (new Set(copies.map(({ replaced }) => replaced)).size > 1) return 'the attempts replaced different entries';
+    return this.order.needsMajority(call) ? undefined : 'an attempt had no majority';
+  }
+
+  private report(checker: string, what: string, excuse?: Excuse): void {
+    this.simulation.violatedUnless(excuse, checker, `${this.key}: ${what}`);
+  }
+}
+
+function shows({ fields }: Read, step: Update['step']): boolean {
+  const content = fields.get(step.field);
+  if (step.kind === 'add') return Array.isArray(content) && content.includes(step.member);
+  if (step.kind === 'assign') return JSON.stringify(content) === step.json;
+  return typeof content === 'number' && (digitsOf(content)?.[digitOf(step.by)] ?? 0) > 0;
+}
+
+function removes({ operation: { kind, steps } }: Call, update: Update['step']): boolean {
+  const member = update.kind === 'add' ? update.member : undefined;
+  const takes = (step: Step): boolean =>
+    step.kind === 'remove' && step.field === update.field && (step.member === undefined || step.member === member);
+  return kind === 'delete' || steps.some(takes);
+}

@@ -1,0 +1,84 @@
+/**
+ * A dense run in which two or three clients change the same members, fields and counters, and abandon first attempts.
+ * It has a few *stalls* of one node each. Each stall has keys of its own, with a few calls before, in and after it.
+ */
+
+import { Dice, mix } from '../world/chance.ts';
+import { CALM } from '../world/simulated-network.ts';
+import { linksOf } from './links.ts';
+import type { ClusterShape, Fault, Plan } from './plan.ts';
+import { AFTERMATH_MS, CallDrawer, PRELUDE_MS, type Stall } from './retried-calls.ts';
+
+/** Mixed into the seed. */
+const RETRIES = 480_017;
+const KEYS_OF_STALL = 6;
+/** Longer than any call takes with its retries and its abandoned attempt. */
+const SHORT_IDEMPOTENCY_MS = 10_000;
+
+export function drawRetryPlan(seed: number): Plan {
+  const dice = new Dice(mix(seed, RETRIES));
+  const shape = drawShape(dice);
+  const stalls: Stall[] = [];
+  let healMs = 0;
+  for (let count = dice.whole(1, 3); count > 0; count--) {
+    const kind = dice.pick(['stored', 'stored', 'stored', 'paused', 'held', 'held and cut off'] as const);
+    const forMs = dice.whole(250, kind === 'stored' ? 2500 : 1200);
+    stalls.push({ kind, node: dice.whole(0, shape.nodes - 1), atMs: healMs + PRELUDE_MS, forMs });
+    healMs += PRELUDE_MS + forMs + AFTERMATH_MS + dice.pick([0, 1500]);
+  }
+  const habits = {
+    weak: dice.pick([0, 0, 0.3, 0.8]),
+    sloppy: dice.pick([0, 0, 0.5, 1]),
+    unnamed: dice.pick([0, 0, 0.2]),
+    ageless: dice.pick([0, 0, 0.3]),
+  };
+  const calls = new CallDrawer(dice, shape, habits);
+  for (const stall of stalls) for (let count = 0; count < KEYS_OF_STALL; count++) calls.drawKey(stall);
+  const faults = [...stalls.flatMap((stall) => faultsOf(stall, shape)), ...drawTroubles(dice, shape, healMs)];
+  return {
+    ...{ seed, shape, healMs, isDense: true, hasLastingLinks: true, operations: [] },
+    retriedOperations: calls.drawn,
+    faults: faults.sort((a, b) => a.atMs - b.atMs),
+  };
+}
+
+function drawShape(dice: Dice): ClusterShape {
+  const nodes = dice.pick([3, 3, 3, 4, 5]);
+  // Nodes adopt timestamps that are up to 1 s ahead.
+  const offsetMs = dice.pick([0, 0, 0, 100, 600, 5000]);
+  return {
+    ...{ nodes, n: nodes === 5 && dice.chance(0.5) ? 5 : 3, zones: 1, partitions: dice.pick([1, 2]) },
+    ...{ durability: 'flush', keys: 0, siblings: 32, valueBytes: 16_384 },
+    clocks: Array.from({ length: nodes }, () => ({ rate: 1, offsetMs: dice.pick([0, dice.whole(0, offsetMs)]) })),
+    ...(dice.chance(0.5) && { fullReplyBytes: 0 }),
+    ...(dice.chance(0.1) && { upgraded: 1 }),
+    ...(dice.chance(0.15) && { idempotencyMs: SHORT_IDEMPOTENCY_MS }),
+  };
+}
+
+function faultsOf({ kind, node, atMs, forMs }: Stall, { nodes }: ClusterShape): readonly Fault[] {
+  if (kind === 'paused') return [{ kind: 'pause', atMs: atMs - 1, node, forMs }];
+  if (kind !== 'held and cut off') return [];
+  return [{ kind: 'cut', atMs: atMs - 1, links: linksOf(node, nodes), forMs: forMs + 30, flapMs: 0 }];
+}
+
+/** Late messages, a few more cuts and crashes, and the restart that ends an upgrade. */
+function drawTroubles(dice: Dice, { nodes, upgraded }: ClusterShape, healMs: number): readonly Fault[] {
+  const weather = { ...CALM, jitterMs: dice.pick([0.7, 0.7, 5]), stalls: dice.pick([0, 0, 0.02]) };
+  const crash = (node: number, forMs: number): Fault => ({
+    ...{ kind: 'crash', atMs: dice.whole(0, healMs), node, forMs },
+    ...{ moment: 'now', power: dice.chance(0.5), silent: false },
+  });
+  const trouble = (): Fault => {
+    const [node, atMs, forMs] = [dice.whole(0, nodes - 1), dice.whole(0, healMs), dice.whole(20, 800)];
+    if (dice.chance(0.1)) return crash(node, forMs);
+    const links = linksOf(node, nodes).filter(() => dice.chance(0.7));
+    if (dice.chance(0.25)) return { kind: 'cut', atMs, links, forMs, flapMs: 0 };
+    return { kind: 'lag', atMs, links, delayMs: dice.skewed(5, 250), forMs };
+  };
+  return [
+    { kind: 'weather', atMs: 0, weather, forMs: healMs },
+    ...(upgraded === undefined ? [] : [crash(0, 10)]),
+    ...Array.from({ length: dice.pick([0, 0, 2, 6]) }, trouble),
+  ];
+}

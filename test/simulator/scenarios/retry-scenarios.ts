@@ -1,0 +1,78 @@
+import type { Step } from '../../../src/core/crdt/operation.ts';
+import type { ClusterShape, Plan } from '../planning/plan.ts';
+import type { RetriedOperation } from '../workloads/retries/calls.ts';
+
+type Call = Pick<RetriedOperation, 'atMs' | 'nodes' | 'steps'> & Partial<RetriedOperation>;
+
+/** The calls begin so late that all nodes are idle. */
+const START_MS = 500;
+
+/** Calls for one map at three nodes. A call's index is its `id`. Times count from {@link START_MS}. */
+function retries(calls: readonly Call[], offsetsMs: readonly number[] = [0, 0, 0]): Plan {
+  const retriedOperations = calls.map(
+    (call, id): RetriedOperation => ({
+      ...{ id, client: 0, type: 'map', key: 0, kind: 'change', level: 'quorum', sloppy: true },
+      ...{ headers: 'key and age', patienceMs: 100, ...call, atMs: START_MS + call.atMs },
+    }),
+  );
+  const shape: ClusterShape = {
+    ...{ nodes: 3, n: 3, zones: 1, partitions: 1, durability: 'flush', keys: 0, siblings: 32, valueBytes: 16_384 },
+    clocks: offsetsMs.map((offsetMs) => ({ rate: 1, offsetMs })),
+  };
+  return { seed: 1, shape, healMs: START_MS + 2500, isDense: true, operations: [], retriedOperations, faults: [] };
+}
+
+const add = (member: string): Step => ({ kind: 'add', field: 'tags', member });
+const remove = (member: string): Step => ({ kind: 'remove', field: 'tags', member });
+const assign = (value: string): Step => ({ kind: 'assign', field: 'name', json: JSON.stringify(value) });
+const increment = (by: number): Step => ({ kind: 'increment', field: 'visits', by });
+
+/** The first attempt is stored at n1, which is then cut off. The retry goes to n2. */
+const ARRIVES_LATE = { nodes: [0, 1], cutsOffMs: 1500 } as const;
+
+/** Abandoned attempts, in the shortest schedules. The product must pass each of them. */
+export const RETRY_SCENARIOS: ReadonlyMap<string, Plan> = new Map([
+  [
+    'two clients add a member at a node that is then cut off, and their retries arrive in the other order',
+    retries([
+      { atMs: 0, ...ARRIVES_LATE, steps: [add('tea')], patienceMs: 200 },
+      { atMs: 0, ...ARRIVES_LATE, steps: [add('tea')], client: 1 },
+    ]),
+  ],
+  [
+    'two clients assign a field at a node that is then cut off, and their retries arrive in the other order',
+    retries([
+      { atMs: 0, nodes: [1], steps: [assign('Ada')] },
+      { atMs: 100, ...ARRIVES_LATE, steps: [assign('Bob')], patienceMs: 200 },
+      { atMs: 100, ...ARRIVES_LATE, steps: [assign('Eve')], client: 1 },
+    ]),
+  ],
+  [
+    'the first attempt of an addition arrives after the member was removed',
+    retries([
+      { atMs: 0, ...ARRIVES_LATE, steps: [add('tea')] },
+      { atMs: 1, nodes: [1], steps: [remove('tea')] },
+    ]),
+  ],
+  [
+    'the first attempt of an increment arrives after its ttl, which a later increment has lifted',
+    retries([
+      { atMs: 0, nodes: [1], steps: [increment(1)] },
+      { atMs: 100, ...ARRIVES_LATE, steps: [increment(4)], ttlMs: 600 },
+      { atMs: 101, nodes: [1], steps: [increment(-16)] },
+      { atMs: 1000, nodes: [1], steps: [increment(64)] },
+    ]),
+  ],
+  [
+    'an assignment follows one from a clock that is far ahead, in a large map',
+    retries(
+      [
+        { atMs: 0, nodes: [1], steps: Array.from({ length: 70 }, (_, at) => add(`p${at}`)) },
+        { atMs: 100, ...ARRIVES_LATE, steps: [add('tea')], client: 1 },
+        { atMs: 200, nodes: [1], steps: [assign('Ada')] },
+        { atMs: 1620, nodes: [0, 2], steps: [assign('Bob')], context: 'fresh' },
+      ],
+      [0, 5000, 0],
+    ),
+  ],
+]);

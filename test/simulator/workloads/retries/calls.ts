@@ -1,0 +1,76 @@
+/** The calls of clients that abandon attempts and retry them: what a plan says, and what a run records. */
+
+import type { Step } from '../../../../src/core/crdt/operation.ts';
+import type { QuorumLevel } from '../../../../src/core/quorum/quorum-spec.ts';
+import type { CrdtType } from '../../../../src/core/versions/version.ts';
+import type { Fields } from '../data-types.ts';
+
+/** A call for a counter, set or map. It begins at `atMs`, or when the client's previous call for the key has ended. */
+export interface RetriedOperation {
+  readonly id: number;
+  readonly atMs: number;
+  readonly client: number;
+  readonly type: CrdtType;
+  readonly key: number;
+  readonly kind: 'get' | 'change' | 'delete';
+  readonly steps: readonly Step[];
+  readonly ttlMs?: number;
+  /** `fresh`: the client reads first. `earlier`: it takes its latest read, if it has one. Left out: no context. */
+  readonly context?: 'fresh' | 'earlier';
+  readonly level: QuorumLevel;
+  readonly sloppy: boolean;
+  /** Which of `Idempotency-Key` and `Idempotency-Age` the client sends. Without the former, it does not retry. */
+  readonly headers: 'none' | 'key' | 'key and age';
+  /** The node of each attempt. */
+  readonly nodes: readonly number[];
+  /** The client abandons its first attempt after so long. */
+  readonly patienceMs: number;
+  /** The network holds the first attempt for so long. */
+  readonly heldMs?: number;
+  /** The node that stores the first attempt is cut off for so long, before it has sent it on. */
+  readonly cutsOffMs?: number;
+}
+
+/** A read that has succeeded. Times are those of the world. */
+export interface Read {
+  readonly name: string;
+  readonly beganMs: number;
+  readonly endedMs: number;
+  /** `all`: the replicas have converged. */
+  readonly reach: 'minority' | 'majority' | 'all';
+  readonly fields: Fields;
+  /** By the clock of the world. Infinite: never. */
+  readonly expiresMs: number;
+  readonly context: string;
+}
+
+/** An attempt that a node has stored. */
+export interface Copy {
+  readonly atMs: number;
+  /** The dots of the members and registers that it has replaced. */
+  readonly replaced: string;
+}
+
+/** A change or delete. Times that have not come are infinite. */
+export interface Call {
+  readonly operation: RetriedOperation;
+  /** The read whose context it has. */
+  readonly seen: Read | undefined;
+  readonly beganMs: number;
+  acknowledgedMs: number;
+  majorityAcknowledgedMs: number;
+  /** Empty without an `Idempotency-Key`, by which they are recognised. */
+  readonly copies: Copy[];
+}
+
+export interface KeyHistory {
+  readonly calls: Call[];
+  readonly reads: Read[];
+}
+
+export function describeCall({ operation, seen }: Call): string {
+  const { id, kind, steps, ttlMs, level, sloppy, headers } = operation;
+  const what = kind === 'delete' ? ['delete'] : steps.slice(0, 3).map((step) => Object.values(step).join(' '));
+  const traits = [ttlMs && `ttl ${ttlMs}`, seen && `after ${seen.name}`, `w=${level}`, sloppy && 'sloppy', headers];
+  return `#${id} (${[...what, ...traits].filter(Boolean).join(', ')})`;
+}
