@@ -61,8 +61,6 @@ export const isTimeout = ({ problem }: ClientError): boolean => problem.status =
  * The server still has its whole timeout, since the client waits a second longer than that.
  */
 const PAUSE_MS = 400;
-/** A write of at least this age, unless it is a first attempt, is sent with its age. */
-const NEW_MS = 10;
 
 interface Running {
   readonly attempt: Attempt;
@@ -267,12 +265,13 @@ export class Round {
 
 /**
  * Adds `Idempotency-Age`. A node that does not remember writes for that long must not apply a retry again. The age 0
- * marks a first attempt, which a node may apply even if it cannot look for its receipt at a majority.
+ * marks a first attempt, which a node may apply even if it cannot look for its receipt at a majority. Any other age
+ * makes the key remember the write for longer (rule retries-stay-remembered).
  */
 function withAge(request: RoundRequest, isMarked: boolean): NodeRequest {
   if (request.firstSentMs === undefined) return request;
-  const ageMs = isMarked ? 0 : Math.ceil(performance.now() - request.firstSentMs);
-  if (!isMarked && (request.isRead || !request.isIdempotent || ageMs < NEW_MS)) return request;
+  if (!isMarked && (request.isRead || !request.isIdempotent)) return request;
+  const ageMs = isMarked ? 0 : Math.max(1, Math.ceil(performance.now() - request.firstSentMs));
   return { ...request, headers: { ...request.headers, 'idempotency-age': String(ageMs) } };
 }
 

@@ -126,6 +126,15 @@ describe('when no node takes a request', () => {
     }
   });
 
+  it('a retry has an age above 0, however soon it follows the first attempt', async () => {
+    const node = await answering('cut', SERVED);
+    const urls = [node.address, node.address.replace('127.0.0.1', 'localhost')];
+    const now = vi.spyOn(performance, 'now').mockReturnValue(performance.now());
+    await new QuorateClient(urls, { retryWrites: true }).put('b', 'k', 'v').finally(() => now.mockRestore());
+    const puts = node.requests.filter(({ method }) => method === 'PUT');
+    expect(puts.map(({ headers }) => headers['idempotency-age'])).toEqual(['0', '1']);
+  });
+
   it("a put with a key of the program's own is never marked, and shares no batch with one that is", async () => {
     const items = packDocument({ items: Array(2).fill({ status: 204, context: 'C' }) });
     const node = await answering({ status: 200, headers: FACTS, body: items });
