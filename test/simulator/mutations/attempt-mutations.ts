@@ -4,6 +4,7 @@ const ABANDONED = 'test/integration/writes/abandoned-attempts.test.ts';
 const FINAL = { rule: 'final-timestamps', test: ABANDONED } as const;
 const TWINS = { rule: 'attempts-end-together', test: 'src/core/crdt/duplicate-entries.slow.test.ts' } as const;
 const RETRIES = { rule: 'retries-stay-remembered', test: ABANDONED } as const;
+const SIMULATED = { among: 'retry plans', seedsMax: 150 } as const;
 
 /** What keeps an abandoned attempt from doing harm. */
 export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
@@ -113,5 +114,41 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
     find: 'return this.stability.isStable(',
     replace: 'return true || this.stability.isStable(',
     ...RETRIES,
+  },
+  {
+    name: 'in a simulation, the expiry of a value does not record its beginning',
+    rule: 'expiry-names-beginning',
+    file: 'core/crdt/apply-operation.js',
+    find: '? this.beganMs : this.sinceMs',
+    replace: '? this.sinceMs : this.sinceMs',
+    checkers: ['lost update', 'early expiry', 'exact value'],
+    ...SIMULATED,
+  },
+  {
+    name: 'in a simulation, the first attempt of an operation does not read for its receipt',
+    rule: 'final-timestamps',
+    file: 'coordinator/write/write-policy.js',
+    find: 'holds(row[1], isKeyed)',
+    replace: "holds(row[1], isKeyed) && write.attempt !== 'first'",
+    checkers: ['lost update', 'early expiry', 'late expiry', 'exact value'],
+    ...SIMULATED,
+  },
+  {
+    name: 'in a simulation, an entry is shown although a removal has taken its twin',
+    rule: 'attempts-end-together',
+    file: 'core/crdt/crdt-kind.js',
+    find: 'hidden.size === 0 ? values',
+    replace: 'true ? values',
+    checkers: ['removed update'],
+    ...SIMULATED,
+  },
+  {
+    name: 'in a simulation, an entry is hidden whatever its attempt has replaced',
+    rule: 'attempts-end-together',
+    file: 'core/crdt/duplicate-entries.js',
+    find: 'own.replaced !== NOTHING_REPLACED && own.replaced !== twin.replaced',
+    replace: 'false',
+    checkers: ['lost update'],
+    ...SIMULATED,
   },
 ];

@@ -12,7 +12,8 @@ import { isSimulated, type Mutation, mutated, type SimulatedMutation, type Teste
 const DIST = new URL(import.meta.url.endsWith('.ts') ? '../../../dist/' : '../../../', import.meta.url);
 
 const DRAWN: Readonly<Record<NonNullable<SimulatedMutation['among']>, Pick<Job, 'kind' | 'among'>>> = {
-  'dense plans': { kind: 'dense' },
+  'dense plans': { kind: 'races' },
+  'retry plans': { kind: 'retries' },
   'bad-node plans': { kind: 'bad-node' },
   'raft schedules': { among: 'raft schedules' },
   'paxos schedules': { among: 'paxos schedules' },
