@@ -56,14 +56,19 @@ export interface StoreApi {
   consistency(bucket: string): Consistency;
   /** Whether the bucket is being deleted, or may have been after that epoch. */
   mayBeDeleted(bucket: string, since: Epoch): boolean;
-  /** Replaces all properties of the bucket. Errors: no-leader, deadline-exceeded. */
-  putBucket(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<void>;
+  /**
+   * Replaces all properties of the bucket. Returns the members that are not known to have the change: one that is cut off
+   * goes on with the old properties. Errors: no-leader, deadline-exceeded.
+   */
+  putBucket(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<readonly NodeId[]>;
   /**
    * Deletes the bucket with its keys and properties. Returns the nodes that have not finished yet, and go on by
    * themselves. Errors: as putBucket; not-found.
    */
   deleteBucket(bucket: string, timeoutMs: number): Promise<readonly NodeId[]>;
-  /** Changes the given settings, and keeps the others. Errors: as putBucket. */
+  /** Changes the given settings, and keeps the others. Result and errors: as putBucket. */
+  changeSettings(settings: Partial<ClusterSettings>, timeoutMs: number): Promise<readonly NodeId[]>;
+  /** As changeSettings, without its result. */
   putSettings(settings: Partial<ClusterSettings>, timeoutMs: number): Promise<void>;
   tokens(): readonly AccessToken[];
   /** Errors: as putBucket; conflict if another token has the name. */

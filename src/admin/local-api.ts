@@ -244,11 +244,15 @@ export class LocalApi implements StoreApi {
     return this.management.delete(bucket, timeoutMs);
   }
 
-  putBucket(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<void> {
+  putBucket(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<readonly NodeId[]> {
     return this.management.put(bucket, properties, timeoutMs);
   }
 
-  putSettings(settings: Partial<ClusterSettings>, timeoutMs: number): Promise<void> {
+  async putSettings(settings: Partial<ClusterSettings>, timeoutMs: number): Promise<void> {
+    await this.changeSettings(settings, timeoutMs);
+  }
+
+  changeSettings(settings: Partial<ClusterSettings>, timeoutMs: number): Promise<readonly NodeId[]> {
     return this.membership.proposals.putSettings(settings, timeoutMs);
   }
 

@@ -15,6 +15,11 @@ export type BucketChanges = {
     | undefined;
 };
 
+export interface ConfigureResult {
+  /** The members that are not known to have the change. One that is cut off applies the old properties meanwhile. */
+  readonly unconfirmed: readonly string[];
+}
+
 const PROPERTIES = namesOf<BucketProperties>()(
   'r',
   'w',
@@ -49,7 +54,7 @@ export class Bucket {
   }
 
   /** Changes properties: `{ ttl: '12h', r: null }`. Concurrent changes may undo each other. */
-  async configure(changes: BucketChanges, options: SignalOption = {}): Promise<void> {
+  async configure(changes: BucketChanges, options: SignalOption = {}): Promise<ConfigureResult> {
     rejectUnknown(changes, PROPERTIES, []);
     const { buckets } = await this.calls.view<BucketsView>('/v1/buckets', options, ['buckets']);
     const own = buckets.find(({ bucket }) => bucket === this.name)?.properties;
@@ -57,7 +62,8 @@ export class Bucket {
     const properties = definedFields({ ...own, ...Object.fromEntries(named) });
     // Without `conflict`, a linearizable bucket would stay so, and the node would report success.
     if (changes.conflict === null && own?.conflict === 'refuse') properties.conflict = 'siblings';
-    await this.calls.change('PUT', `/v1/buckets/${this.name}`, options, properties);
+    const { headers } = await this.calls.change('PUT', `/v1/buckets/${this.name}`, options, properties);
+    return { unconfirmed: headers.get('quorate-unconfirmed')?.split(/, */) ?? [] };
   }
 
   /**

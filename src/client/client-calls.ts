@@ -43,9 +43,10 @@ export class ClientCalls {
     private readonly deadlineMs: number,
   ) {}
 
-  async change(method: Method, path: string, options: SignalOption, document?: object): Promise<void> {
+  async change(method: Method, path: string, options: SignalOption, document?: object): Promise<NodeResponse> {
     const response = await this.request(method, path, options, document);
     if (response.status !== 204) throw badResponse(response, `status ${response.status} instead of 204`);
+    return response;
   }
 
   async request(method: Method, path: string, options: SignalOption, document?: object): Promise<NodeResponse> {

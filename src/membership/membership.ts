@@ -95,6 +95,7 @@ export class Membership {
       leader: () => this.leader,
       voters: () => this.metadata?.voters ?? [],
       isStarting: () => !this.proposals.hasSession && !this.properties.isInformed,
+      hasLatestFormat: () => this.folder.hasLatestFormat,
       waitForEpoch: (epoch, withinMs) => this.waitForEpoch(epoch, withinMs),
       onFetched: () => this.current && this.setView(this.current.state),
     });

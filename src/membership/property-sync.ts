@@ -7,6 +7,7 @@
  *    *sent*, unless a peer has named a later epoch. Healthy requests cost only this check.
  * 3. Otherwise a request first asks the peers, and the node takes later properties from any of them: they are
  *    committed. Only a node that is cut off serves without their replies.
+ * 4. So the acknowledgement names the members that are not known to have the change.
  */
 
 import { pack } from 'msgpackr';
@@ -23,7 +24,10 @@ import { defineMethod } from '../rpc/method.ts';
 import { type FailureDetector, HEARTBEAT_MS, SUSPECT_AFTER_MS } from './failure-detection/failure-detector.ts';
 import type { PauseDetector } from './failure-detection/heartbeats.ts';
 
-/** `[epoch][u8 ofAll]`. The reply is empty, and comes once the receiver, or with `ofAll` each member, has the epoch. */
+/**
+ * `[epoch][u8 ofAll]`. The reply comes once the receiver, or with `ofAll` each member, has the epoch or was awaited long
+ * enough. It is MessagePack: {@link confirmedReply}. Until all members are upgraded it is empty, and so names nobody.
+ */
 const CONFIRM_EPOCH = defineMethod('confirmEpoch', 52);
 /** `[epoch]`. The reply is MessagePack: {@link propertiesReply}. */
 const FETCH_PROPERTIES = defineMethod('fetchProperties', 53);
@@ -39,6 +43,9 @@ const POLL_MS = 50;
 
 /** The part of the cluster state that requests depend on, as of an epoch. */
 interface Properties extends Pick<ClusterState, 'epoch' | 'buckets'>, QuorumDefaults {}
+
+/** The members that have the epoch. A mere reply does not show that: see {@link APPLY_MS}. */
+const confirmedReply = z.array(z.string());
 
 /** `later` is trusted like a Raft snapshot. It is absent unless the peer has a later epoch. */
 const propertiesReply = z.object({
@@ -66,6 +73,7 @@ export interface PropertySyncDeps {
   readonly voters: () => readonly NodeId[];
   /** Whether this node may have forgotten changes that it had applied before its start. */
   readonly isStarting: () => boolean;
+  readonly hasLatestFormat: () => boolean;
   readonly waitForEpoch: (epoch: Epoch, withinMs: number) => Promise<void>;
   /** Called when the result of {@link PropertySync.overlay} has changed. */
   readonly onFetched: () => void;
@@ -113,8 +121,12 @@ export class PropertySync {
     calls.serve(CONFIRM_EPOCH, async (body, request) => {
       const [epoch, ofAll] = [epochOf(body.varint()), body.u8() === 1];
       this.onPeerEpoch(epoch);
-      await Promise.all([this.deps.waitForEpoch(epoch, APPLY_MS), ofAll && this.confirmAtMembers(calls, epoch)]);
-      request.reply(new Uint8Array(0));
+      const [, others] = await Promise.all([
+        this.deps.waitForEpoch(epoch, APPLY_MS),
+        ofAll ? this.confirmAtMembers(calls, epoch) : [],
+      ]);
+      const confirmed = this.epoch >= epoch ? [this.deps.self, ...others] : others;
+      request.reply(this.deps.hasLatestFormat() ? pack(confirmed) : new Uint8Array(0));
     });
   }
 
@@ -147,12 +159,33 @@ export class PropertySync {
     return this.nextRound;
   }
 
-  /** Resolves when a change that this node has applied may be acknowledged. Errors: deadline-exceeded. */
-  async confirmChange(withinMs: number): Promise<void> {
-    if (await endsWithin(this.deps.clock, withinMs, this.confirmAtLeader(), { countsPauses: true })) return;
-    const detail =
-      'the change is committed, but a member has not confirmed it in time: repeat it, with a longer timeout';
-    throw new StoreError('deadline-exceeded', detail, { retryable: true });
+  /**
+   * Resolves when a change that this node has applied may be acknowledged. Returns the members that are not known to
+   * have it. Errors: deadline-exceeded.
+   */
+  async confirmChange(withinMs: number): Promise<readonly NodeId[]> {
+    const { clock, detector, hasLatestFormat } = this.deps;
+    const [epoch, endMs] = [this.deps.state()?.epoch ?? 0, clock.monotonicMs() + withinMs];
+    const confirming = this.confirmAtLeader();
+    if (!(await endsWithin(clock, withinMs, confirming, { countsPauses: true }))) {
+      const detail =
+        'the change is committed, but a member has not confirmed it in time: repeat it, with a longer timeout';
+      throw new StoreError('deadline-exceeded', detail, { retryable: true });
+    }
+    const confirmed = await confirming;
+    const unconfirmed = this.otherMembers.filter((id) => !confirmed.includes(id));
+    if (hasLatestFormat() && confirmed.length > 0) return unconfirmed;
+    // The leader has not replied, or replies name nobody yet. Unless this node asks, it has to name healthy members too.
+    const nowMs = clock.monotonicMs();
+    const askMs = Math.floor(Math.min(APPLY_MS, (endMs - nowMs) / 2));
+    const hasChange = await Promise.all(
+      unconfirmed.map((id) => askMs > 0 && detector.isUp(id, nowMs) && this.hasEpoch(id, epoch, askMs)),
+    );
+    return unconfirmed.filter((_, i) => !hasChange[i]);
+  }
+
+  private get otherMembers(): readonly NodeId[] {
+    return (this.deps.state()?.members ?? []).map(({ id }) => id).filter((id) => id !== this.deps.self);
   }
 
   private get isCurrent(): boolean {
@@ -173,34 +206,47 @@ export class PropertySync {
     return Math.min(inContactMs(leader), majorityMs);
   }
 
-  /** Nodes trust the leader, so it must be the one that finds them unreachable. Without it, their trust has to end. */
-  private async confirmAtLeader(): Promise<void> {
+  /**
+   * Nodes trust the leader, so it must be the one that finds them unreachable. Without it, their trust has to end.
+   * Returns the members that have confirmed the change, as do the next two methods.
+   */
+  private async confirmAtLeader(): Promise<readonly string[]> {
     const { self, clock, state } = this.deps;
     const [calls, leader, epoch] = [this.calls, this.deps.leader(), state()?.epoch];
-    if (calls === undefined || epoch === undefined) return;
+    if (calls === undefined || epoch === undefined) return [];
     if (leader === self) return this.confirmAtMembers(calls, epoch);
     const endMs = clock.monotonicMs() + CONFIRM_MS;
     const outcome = leader && (await calls.request(leader, CONFIRM_EPOCH, confirmation(epoch, true), 1.2 * CONFIRM_MS));
-    if (outcome?.kind !== 'reply') await sleep(clock, Math.max(0, endMs - clock.monotonicMs()));
+    if (outcome?.kind === 'reply') return unpackAs(confirmedReply, outcome.body) ?? [];
+    await sleep(clock, Math.max(0, endMs - clock.monotonicMs()));
+    return [];
   }
 
-  private async confirmAtMembers(calls: Calls, epoch: Epoch): Promise<void> {
-    const others = this.deps.state()?.members.filter(({ id }) => id !== this.deps.self) ?? [];
-    await Promise.all(others.map(({ id }) => this.confirmAt(calls, id, epoch)));
+  private async confirmAtMembers(calls: Calls, epoch: Epoch): Promise<readonly string[]> {
+    return (await Promise.all(this.otherMembers.map((id) => this.confirmAt(calls, id, epoch)))).flat();
   }
 
   /**
    * Waits for the member's reply, or for the end of its lease. Heartbeats grant that much less for as long as it has been
    * unheard. One without a lease still gets the time of one message, in case it hears the leader but cannot ask.
    */
-  private async confirmAt(calls: Calls, member: NodeId, epoch: Epoch): Promise<void> {
+  private async confirmAt(calls: Calls, member: NodeId, epoch: Epoch): Promise<readonly string[]> {
     const { clock, detector } = this.deps;
     const askedMs = clock.monotonicMs();
     const waitMs = Math.max(HEARTBEAT_MS, CONFIRM_MS - detector.unheardMs(member, askedMs));
     const outcome = await calls.request(member, CONFIRM_EPOCH, confirmation(epoch, false), waitMs);
-    if (outcome.kind !== 'failed') return;
+    if (outcome.kind === 'reply') return unpackAs(confirmedReply, outcome.body) ?? [];
+    if (outcome.kind === 'refused') return [];
     const leftMs = Math.min(askedMs + waitMs, detector.connectedUntilMs(member) + CONFIRM_MS) - clock.monotonicMs();
     if (leftMs > 0) await sleep(clock, leftMs);
+    return [];
+  }
+
+  /** Asks for properties later than those of the epoch before, which every release understands. */
+  private async hasEpoch(member: NodeId, epoch: number, withinMs: number): Promise<boolean> {
+    const body = new ByteWriter().varint(epoch - 1).view();
+    const outcome = await this.calls?.request(member, FETCH_PROPERTIES, body, withinMs);
+    return outcome?.kind === 'reply' && unpackAs(propertiesReply, outcome.body)?.later !== undefined;
   }
 
   private beginRound(): Promise<boolean> {

@@ -11,7 +11,7 @@ import type {
   StagedChange,
 } from '../core/cluster/cluster-state.ts';
 import type { Command, RetireCommand } from '../core/cluster/command.ts';
-import type { Epoch, Partition } from '../core/ids.ts';
+import type { Epoch, NodeId, Partition } from '../core/ids.ts';
 import type { OwnershipTable } from '../core/ring/planner.ts';
 import { type PeerClocks, SKEW_MS_MAX } from './failure-detection/peer-clocks.ts';
 import type { PropertySync } from './property-sync.ts';
@@ -50,12 +50,19 @@ export class Proposals {
     this.start = start;
   }
 
-  /** `stage`: set if the bucket is to become linearizable. Errors: as putSettings. */
-  putBucket(bucket: string, properties: BucketProperties, timeoutMs: number, stage?: ConversionStage): Promise<void> {
+  /** `stage`: set if the bucket is to become linearizable. Result and errors: as putSettings. */
+  putBucket(
+    bucket: string,
+    properties: BucketProperties,
+    timeoutMs: number,
+    stage?: ConversionStage,
+  ): Promise<readonly NodeId[]> {
     const change = { bucket, properties, stamp: this.effectiveAt(), ...(stage && { stage }) };
     const command = (origin: Origin): Command => ({ kind: 'bucket', origin, ...change });
     // A conversion asks every member after this stage anyway.
-    return stage === 'closed' ? this.propose(command, timeoutMs) : this.changeProperties(command, timeoutMs);
+    return stage === 'closed'
+      ? this.propose(command, timeoutMs).then(() => [])
+      : this.changeProperties(command, timeoutMs);
   }
 
   /** Errors: as putSettings; conflict at the limit of buckets. */
@@ -81,8 +88,11 @@ export class Proposals {
     return this.propose((origin) => ({ kind: 'purged', origin, bucket, since }), STEP_MS);
   }
 
-  /** Errors: no-leader; deadline-exceeded if the change is committed, but not yet confirmed by the members. */
-  putSettings(settings: Partial<ClusterSettings>, timeoutMs: number): Promise<void> {
+  /**
+   * Returns the members that are not known to have the change. Errors: no-leader; deadline-exceeded if the change is
+   * committed, but the members are still awaited.
+   */
+  putSettings(settings: Partial<ClusterSettings>, timeoutMs: number): Promise<readonly NodeId[]> {
     return this.changeProperties((origin) => ({ kind: 'settings', origin, settings }), timeoutMs);
   }
 
@@ -143,11 +153,11 @@ export class Proposals {
     this.isReporting = false;
   }
 
-  private async changeProperties(command: (origin: Origin) => Command, timeoutMs: number): Promise<void> {
+  private async changeProperties(command: (origin: Origin) => Command, timeoutMs: number): Promise<readonly NodeId[]> {
     const { clock } = this.deps;
     const endMs = clock.monotonicMs() + timeoutMs;
     await this.propose(command, timeoutMs);
-    await this.deps.properties.confirmChange(endMs - clock.monotonicMs());
+    return this.deps.properties.confirmChange(endMs - clock.monotonicMs());
   }
 
   /** `invalid`: the error code if the command makes no sense in the current state. */

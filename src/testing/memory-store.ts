@@ -279,9 +279,10 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
     };
   }
 
-  async putBucket(bucket: string, properties: BucketProperties): Promise<void> {
+  async putBucket(bucket: string, properties: BucketProperties): Promise<readonly NodeId[]> {
     this.version++;
     this.properties.set(bucket, properties);
+    return [];
   }
 
   consistency(bucket: string): Consistency {
@@ -306,8 +307,13 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
   }
 
   async putSettings(settings: Partial<ClusterSettings>): Promise<void> {
+    await this.changeSettings(settings);
+  }
+
+  async changeSettings(settings: Partial<ClusterSettings>): Promise<readonly NodeId[]> {
     this.version++;
     this.settings = { ...this.settings, ...settings };
+    return [];
   }
 
   tokens(): readonly AccessToken[] {

@@ -7,7 +7,7 @@ import type {
   WriteResult,
 } from '../../src/coordinator/api.ts';
 import { actorOf } from '../../src/core/causality/dot.ts';
-import { logIndex, memberNumber, partition } from '../../src/core/ids.ts';
+import { logIndex, memberNumber, type NodeId, nodeId, partition } from '../../src/core/ids.ts';
 import type { FeedStep } from '../../src/features/feeds/change-feed.ts';
 import { MemoryStore } from '../../src/testing/memory-store.ts';
 
@@ -111,5 +111,18 @@ export class LargeStore extends MemoryStore {
 
   override async list(): Promise<ListKeysResult> {
     return { entries: [this.entry], cursor: 'k', isComplete: true };
+  }
+}
+
+/** Two members never confirm a change of properties. */
+export class PartitionedStore extends MemoryStore {
+  private readonly cutOff = [nodeId('n4'), nodeId('n5.2')];
+
+  override putBucket(...change: Parameters<MemoryStore['putBucket']>): Promise<readonly NodeId[]> {
+    return super.putBucket(...change).then(() => this.cutOff);
+  }
+
+  override changeSettings(...change: Parameters<MemoryStore['changeSettings']>): Promise<readonly NodeId[]> {
+    return super.changeSettings(...change).then(() => this.cutOff);
   }
 }

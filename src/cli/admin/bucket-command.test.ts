@@ -1,6 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { quorate } from '../../../test/support/command-line.ts';
 import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
+import { PartitionedStore } from '../../../test/support/memory-stores.ts';
 
 let http: TestServer | undefined;
 afterEach(() => http?.server.close());
@@ -40,6 +41,12 @@ it('quorate buckets lists buckets with keys or properties', async () => {
 });
 
 describe('quorate bucket', () => {
+  it('warns of members that have not confirmed a change, and succeeds', async () => {
+    http = await startHttp(new PartitionedStore());
+    const { code, stderr } = await quorate(['bucket', 'sessions', '--ttl', '1h', '--url', `127.0.0.1:${http.port}`]);
+    expect([code, stderr]).toEqual([0, expect.stringContaining('not confirmed by n4, n5.2: ')]);
+  });
+
   it('prints the properties that hold', async () => {
     const { code, text, own } = await bucket('');
     expect([code, own]).toEqual([0, []]);

@@ -7,7 +7,7 @@ import { CONFLICT_NAMES } from '../../core/cluster/bucket-properties.ts';
 import { EXIT, type ExitWith } from '../exit-codes.ts';
 import { expecting, levelFrom, trueOrFalse, ttl } from '../option-values.ts';
 import { clientOf, remote, show } from '../remote-command.ts';
-import { table } from '../terminal.ts';
+import { say, table } from '../terminal.ts';
 import { type DeleteBucketOptions, deleteBucket } from './delete-bucket.ts';
 
 const rule = expecting('siblings, lww or linearizable', (text) => CONFLICT_NAMES.find((known) => known === text));
@@ -48,7 +48,11 @@ async function bucket(name: string, options: BucketOptions): Promise<number> {
   if (yes) throw new FatalError('--yes requires --delete', EXIT.usage);
   const properties = clientOf({ url }).bucket(name);
   const changes = Object.entries(requested).map(([option, value]) => [option, value === DEFAULT ? null : value]);
-  if (changes.length > 0) await properties.configure(Object.fromEntries(changes));
+  if (changes.length > 0) {
+    const { unconfirmed } = await properties.configure(Object.fromEntries(changes));
+    const risk = 'a node that is cut off applies the old properties until it reconnects';
+    if (unconfirmed.length > 0) say(`the change is made, but not confirmed by ${unconfirmed.join(', ')}: ${risk}`);
+  }
   return show(await properties.properties(), json, describe);
 }
 

@@ -53,7 +53,8 @@ export class Buckets {
     return { ...defaults, ...own, ...deletion };
   }
 
-  async put(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<void> {
+  /** Returns the members that are not known to have the change. */
+  async put(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<readonly NodeId[]> {
     if (properties.conflict === 'refuse' || consistencyOf(requireView(this.deps).state, bucket) === 'linearizable')
       return this.putLinearizable(bucket, properties, timeoutMs);
     return this.membership.proposals.putBucket(bucket, properties, timeoutMs);
@@ -77,7 +78,11 @@ export class Buckets {
    * Errors: conflict, which is retryable if a member could not be asked or is catching up, or the bucket has changed;
    * and those of `Proposals.putBucket`.
    */
-  private async putLinearizable(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<void> {
+  private async putLinearizable(
+    bucket: string,
+    properties: BucketProperties,
+    timeoutMs: number,
+  ): Promise<readonly NodeId[]> {
     const { clock } = this.deps;
     const leftMs = countdown(clock, timeoutMs);
     for (; this.converting.has(bucket); await sleep(clock, POLL_MS))
@@ -93,14 +98,18 @@ export class Buckets {
       return this.membership.proposals.putBucket(bucket, { ...properties, conflict }, leftMs());
     }
     this.converting.add(bucket);
-    await this.convert(bucket, properties, leftMs).finally(() => this.converting.delete(bucket));
+    return this.convert(bucket, properties, leftMs).finally(() => this.converting.delete(bucket));
   }
 
-  private async convert(bucket: string, properties: BucketProperties, leftMs: () => number): Promise<void> {
+  private async convert(
+    bucket: string,
+    properties: BucketProperties,
+    leftMs: () => number,
+  ): Promise<readonly NodeId[]> {
     const { state } = requireView(this.deps);
     const before = state.buckets.get(bucket);
     // No deletion can end between the check and the step: it needs this node's report, which is proposed later.
-    const step = (next: BucketProperties, stage?: ConversionStage): Promise<void> => {
+    const step = (next: BucketProperties, stage?: ConversionStage): Promise<readonly NodeId[]> => {
       if (mayBeDeleted(requireView(this.deps), { epoch: state.epoch, key: objectKey(bucket, '') }))
         throw conflictError(`${bucket} was deleted meanwhile`, true);
       return this.membership.proposals.putBucket(bucket, next, leftMs(), stage);

@@ -9,7 +9,7 @@ import type { Environment } from '../environment.ts';
 import { allow } from '../middleware/allow.ts';
 import { fieldsOnly } from '../request/request-body.ts';
 import { checkBucket } from '../request/request-target.ts';
-import { agreed, timeLeft } from './cluster-change.ts';
+import { confirmed, timeLeft } from './cluster-change.ts';
 import { quorumLevel } from './field-schemas.ts';
 import { accept, CHANGE_QUERY, parameter } from './validation.ts';
 
@@ -52,7 +52,7 @@ export const bucketRoutes = new Hono<Environment>()
     return c.json(await api.keys.usageOf(c.req.valid('param').bucket, options.limits.requestTimeoutMs));
   })
   .put('/:bucket', allow('admin'), bucketName, accept({ query: CHANGE_QUERY, body: propertiesSchema }), (c) =>
-    agreed(c, (api, leftMs) => api.putBucket(c.req.valid('param').bucket, c.req.valid('json'), leftMs)),
+    confirmed(c, (api, leftMs) => api.putBucket(c.req.valid('param').bucket, c.req.valid('json'), leftMs)),
   )
   .delete('/:bucket', allow('admin'), bucketName, accept({ query: CHANGE_QUERY }), async (c) => {
     const { bucket } = c.req.valid('param');

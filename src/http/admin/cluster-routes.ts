@@ -12,7 +12,7 @@ import { allow } from '../middleware/allow.ts';
 import { badParameter } from '../request/query-parameters.ts';
 import { fieldsOnly } from '../request/request-body.ts';
 import { decodeBucket, decodeKey } from '../request/request-target.ts';
-import { agreed } from './cluster-change.ts';
+import { agreed, confirmed } from './cluster-change.ts';
 import { NAME, quorumLevel, wholeNumber } from './field-schemas.ts';
 import { rightsView } from './token-routes.ts';
 import { accept, CHANGE_QUERY, parameter } from './validation.ts';
@@ -76,7 +76,7 @@ export const clusterRoutes = new Hono<Environment>()
     c.json(await c.env.http.api.quorums(aimOf(c.req.valid('query')))),
   )
   .put('/settings', allow('admin'), accept({ query: CHANGE_QUERY, body: settingsSchema }), (c) =>
-    agreed(c, (api, leftMs) => api.putSettings(c.req.valid('json'), leftMs)),
+    confirmed(c, (api, leftMs) => api.changeSettings(c.req.valid('json'), leftMs)),
   )
   .get('/plan', allow('admin'), accept(), async (c) => c.json(await c.env.http.api.changes.plan()))
   .post('/plan', allow('admin'), accept({ query: CHANGE_QUERY, body: STAGED_CHANGE }), (c) =>

@@ -17,6 +17,16 @@ const json = (schema: z.ZodType, status = 200): Responses => ({
   [status]: { description: 'Success.', content: { [JSON_TYPE]: schema } },
 });
 const AGREED: Responses = { 204: { description: 'The cluster has agreed on the change.' } };
+const CONFIRMED: Responses = {
+  204: {
+    description: 'The cluster has agreed on the change.',
+    headers: {
+      'Quorate-Unconfirmed': z
+        .string()
+        .describe('The members that are not known to have the change, separated by commas. Absent if there are none.'),
+    },
+  },
+};
 const METRICS: Responses = { 200: { description: 'Prometheus text.', content: { 'text/plain': z.string() } } };
 const BACKUP: Responses = {
   200: {
@@ -55,7 +65,7 @@ const SUMMARIES: Readonly<Record<string, Summary>> = {
 
   'GET /v1/buckets': ['buckets', 'listBuckets', 'List the buckets', json(views.BUCKETS)],
   'GET /v1/buckets/:bucket': ['buckets', 'getBucket', "Read a bucket's properties", json(views.EFFECTIVE_PROPERTIES)],
-  'PUT /v1/buckets/:bucket': ['buckets', 'putBucket', "Replace all of a bucket's properties", AGREED],
+  'PUT /v1/buckets/:bucket': ['buckets', 'putBucket', "Replace all of a bucket's properties", CONFIRMED],
   'DELETE /v1/buckets/:bucket': ['buckets', 'deleteBucket', 'Delete a bucket with its keys and properties', DELETED],
   'GET /v1/buckets/:bucket/usage': ['buckets', 'getBucketUsage', "Count a bucket's keys and bytes", json(views.USAGE)],
 
@@ -64,7 +74,7 @@ const SUMMARIES: Readonly<Record<string, Summary>> = {
   'GET /v1/cluster/health': ['cluster', 'getHealth', "Read the cluster's health", json(views.HEALTH)],
   'GET /v1/cluster/nodes': ['cluster', 'getNodes', 'Read the state of each member', json(views.NODES)],
   'GET /v1/cluster/quorums': ['cluster', 'getQuorums', 'Predict latency and staleness', json(views.QUORUMS)],
-  'PUT /v1/cluster/settings': ['cluster', 'putSettings', 'Change settings, and keep the others', AGREED],
+  'PUT /v1/cluster/settings': ['cluster', 'putSettings', 'Change settings, and keep the others', CONFIRMED],
   'GET /v1/cluster/plan': ['cluster', 'getPlan', 'Show the effect of the staged changes', json(views.PLAN)],
   'POST /v1/cluster/plan': ['cluster', 'stageChange', 'Stage a change', AGREED],
   'DELETE /v1/cluster/plan': ['cluster', 'discardPlan', 'Discard all staged changes', AGREED],

@@ -14,7 +14,14 @@ export const PROPERTY_MUTATIONS: readonly Mutation[] = [
     ...SYNC,
     name: 'a change of properties is acknowledged before the members have applied it',
     find: 'this.confirmAtLeader()',
-    replace: 'Promise.resolve()',
+    replace: 'Promise.resolve([])',
+  },
+  {
+    ...SYNC,
+    test: 'test/integration/membership/unconfirmed-members.test.ts',
+    name: 'a member confirms a change that it has only heard of',
+    find: 'this.epoch >= epoch',
+    replace: 'true',
   },
   {
     ...SYNC,
