@@ -8,13 +8,14 @@ import { bucketOf, type Partition, partition as partitionOf } from '../../../src
 import { NO_PAGES } from '../../../src/core/pages/page.ts';
 import { isPageKey } from '../../../src/core/pages/page-keys.ts';
 import { visible } from '../../../src/core/reduction/reduction.ts';
+import { isReceiptPage } from '../../../src/core/versions/encoded-version.ts';
 import { decodeVersion, pagedHeadIn } from '../../../src/core/versions/version.ts';
 import { decodeHead } from '../../../src/features/collections/tree/page-format.ts';
 import type { Simulation } from '../simulation.ts';
 
 /**
  * Every node's counts of keys and bytes equal those of a scan, also in partitions that it has handed over. The scan
- * counts what a listing would show if nothing had expired.
+ * counts what a listing would show if nothing had expired, and if no receipt hid a duplicate.
  *
  * During the run, each node compares its counts with its scan after every start. `watchContents` hears of a difference.
  */
@@ -80,7 +81,8 @@ function scannedCounts(store: Store, partition: Partition): string | undefined {
   for (const { key, object } of store.scan(partition, undefined, Infinity)) {
     if (object === undefined) return undefined;
     const { siblings } = decodeContainer(object);
-    if (isPageKey(key) || visible(siblings, NO_TIMESTAMP, 0).length === 0) continue;
+    const withoutReceipts = siblings.filter(({ version }) => !isReceiptPage(version));
+    if (isPageKey(key) || visible(withoutReceipts, NO_TIMESTAMP, 0).length === 0) continue;
     const bucket = bucketOf(key);
     const { keys = 0, bytes = 0 } = buckets.get(bucket) ?? {};
     const size = siblings.reduce((sum, sibling) => sum + dataBytesOf(sibling), Buffer.byteLength(key));
