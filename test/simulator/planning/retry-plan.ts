@@ -5,6 +5,7 @@
 
 import { Dice, mix } from '../world/chance.ts';
 import { CALM } from '../world/simulated-network.ts';
+import { drawAbandonedPuts } from './abandoned-puts.ts';
 import { linksOf } from './links.ts';
 import type { ClusterShape, Fault, Plan } from './plan.ts';
 import { AFTERMATH_MS, CallDrawer, PRELUDE_MS, type Stall } from './retried-calls.ts';
@@ -38,6 +39,7 @@ export function drawRetryPlan(seed: number): Plan {
   return {
     ...{ seed, shape, healMs, isDense: true, hasLastingLinks: true, operations: [] },
     retriedOperations: calls.drawn,
+    racingOperations: drawAbandonedPuts(dice, shape, stalls),
     faults: faults.sort((a, b) => a.atMs - b.atMs),
   };
 }

@@ -45,6 +45,10 @@ export interface RacingOperation {
   readonly readsOne?: true;
   /** Sent so long after the first attempt, whatever has become of that. Left out: no `Idempotency-Key`. */
   readonly retries?: readonly { readonly node: number; readonly afterMs: number }[];
+  /** The client retries only while it has no acknowledgement, and each attempt has its `Idempotency-Age`. */
+  readonly sendsAges?: true;
+  /** The network holds the first attempt for so long. */
+  readonly heldMs?: number;
 }
 
 /** Clients whose writes and retries race each other. `checkRaces` judges what they record. */
@@ -174,12 +178,17 @@ export class RacingClients implements Workload {
     };
     race.writes.push(write);
     this.writes.set(String(operation.id), write);
-    this.attempt(race, write, operation.node);
-    for (const { node, afterMs } of operation.retries ?? [])
-      this.simulation.later(afterMs, () => this.attempt(race, write, node));
+    const { id, heldMs, sendsAges, retries = [] } = operation;
+    const firstAgeMs = sendsAges || id % 2 === 0 ? 0 : undefined;
+    this.simulation.later(heldMs, () => this.attempt(race, write, operation.node, firstAgeMs));
+    for (const { node, afterMs } of retries)
+      this.simulation.later(afterMs, () => {
+        if (!sendsAges) this.attempt(race, write, node, write.attempts.length === 0 ? firstAgeMs : undefined);
+        else if (write.acknowledgedMs === NEVER) this.attempt(race, write, node, Math.ceil(afterMs));
+      });
   }
 
-  private attempt(race: Race, write: RacingWrite, node: number): void {
+  private attempt(race: Race, write: RacingWrite, node: number, ageMs: number | undefined): void {
     const machine = this.simulation.machine(node);
     if (machine.node?.membership.view === undefined) return;
     const { id, kind, level, sloppy, ttlMs, retries, readsOne, timeoutMs } = write.operation;
@@ -194,7 +203,7 @@ export class RacingClients implements Workload {
       change: changeTo(kind === 'put' ? String(id) : undefined),
       context: write.token?.text,
       idempotencyKey: retries && String(id),
-      ageMs: write.attempts.length === 1 && id % 2 === 0 ? 0 : undefined,
+      ageMs,
       ttlMs: kind === 'put' ? ttlMs : undefined,
       r: readsOne && !retries ? 1 : undefined,
       w: level,
