@@ -1,8 +1,11 @@
 import { versionBytes } from '../../../src/core/causality/container.ts';
-import { receiptPagesIn } from '../../../src/core/crdt/entries.ts';
+import { hiddenEntries } from '../../../src/core/crdt/duplicate-entries.ts';
+import { decodeEntries, receiptPagesIn } from '../../../src/core/crdt/entries.ts';
+import type { ObjectKey } from '../../../src/core/ids.ts';
 import type { Simulation } from '../simulation.ts';
 import { whenStored } from '../world/when-stored.ts';
 import { ownedContainers } from './stored-data.ts';
+import { whyStillStored } from './wrong-clocks.ts';
 
 /** Of `limits.objectBytes`, as docs/data-types.md states it. */
 const DUPLICATES_SHARE = 1 / 64;
@@ -32,4 +35,25 @@ export async function awaitExpiredReceipts(simulation: Simulation): Promise<void
     ))
   )
     simulation.violated('receipts', `${findLarge()} keeps its expired receipts`);
+}
+
+/** Once the receipts of the keys have expired, an owner deletes the members and registers that they hide. */
+export async function awaitDeletedDuplicates(simulation: Simulation, keys: readonly ObjectKey[]): Promise<void> {
+  const findHidden = () =>
+    keys.flatMap((key) =>
+      ownedContainers(simulation, key)
+        .filter(({ stored }) => hiddenEntries(decodeEntries(stored.siblings)).length > 0)
+        .map(({ machine }) => ({ key, machine })),
+    );
+  simulation.tally.judged('receipts', keys.length);
+  await simulation.until(
+    EXPIRY_MS,
+    whenStored(simulation.machines, () => findHidden().length === 0),
+  );
+  for (const { key, machine } of findHidden())
+    simulation.violatedUnless(
+      whyStillStored(simulation, machine),
+      'receipts',
+      `${key}: ${machine.id} keeps a hidden duplicate`,
+    );
 }

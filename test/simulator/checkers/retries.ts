@@ -3,7 +3,7 @@ import type { ObjectKey } from '../../../src/core/ids.ts';
 import type { Excuse } from '../excuses.ts';
 import type { Simulation } from '../simulation.ts';
 import { NEVER } from '../workloads/race.ts';
-import { type Call, describeCall, type KeyHistory, type Read } from '../workloads/retries/calls.ts';
+import { type Call, type Copy, describeCall, type KeyHistory, type Read } from '../workloads/retries/calls.ts';
 import { digitOf, digitsOf } from '../workloads/typed-operations.ts';
 import { CallOrder, isPlainIncrement, lastStoredMs, setsExpiry } from './call-order.ts';
 
@@ -113,7 +113,7 @@ class RetryChecker {
       const equals = shown.filter((other) => JSON.stringify(other.step) === JSON.stringify(step));
       if (equals[0] !== update || !equals.every(removalOf)) continue;
       const what = `${read.name} shows ${describeCall(call)}, which ${describeCall(removal)} has removed`;
-      const excuse = equals.map((one) => this.whyBack(one)).find(Boolean);
+      const excuse = equals.map((one) => this.whyBack(one, read)).find(Boolean);
       this.report('removed update', what, excuse);
     }
   }
@@ -156,11 +156,14 @@ class RetryChecker {
   }
 
   /** Why a second copy of a member or register may be shown after a removal has taken the first. */
-  private whyBack({ call, step }: Update): Excuse | undefined {
+  private whyBack({ call, step }: Update, { dots }: Read): Excuse | undefined {
     const { copies } = call;
     if (step.kind === 'increment' || copies.length < 2) return undefined;
     if (this.simulation.plan.shape.upgraded !== undefined) return 'an element returned during an upgrade';
-    if (new Set(copies.map(({ replaced }) => replaced)).size > 1) return 'the attempts replaced different entries';
+    const survivors = copies.filter(({ added }) => added.some((dot) => dots.includes(dot)));
+    const differs = ({ replaced }: Copy): boolean =>
+      replaced.length > 0 && copies.some((other) => other.replaced.join() !== replaced.join());
+    if (survivors.some(differs)) return 'the attempts replaced different entries';
     return this.order.needsMajority(call) ? undefined : 'an attempt had no majority';
   }
 

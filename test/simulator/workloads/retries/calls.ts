@@ -42,13 +42,16 @@ export interface Read {
   /** By the clock of the world. Infinite: never. */
   readonly expiresMs: number;
   readonly context: string;
+  /** Of the entries that it shows. */
+  readonly dots: readonly string[];
 }
 
 /** An attempt that a node has stored. */
 export interface Copy {
   readonly atMs: number;
-  /** The dots of the members and registers that it has replaced. */
-  readonly replaced: string;
+  /** The dots of the members and registers that it has added, and of those that it has replaced. */
+  readonly added: readonly string[];
+  readonly replaced: readonly string[];
 }
 
 /** A change or delete. Times that have not come are infinite. */

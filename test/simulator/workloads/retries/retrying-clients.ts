@@ -1,10 +1,12 @@
 import { StoreError } from '../../../../src/contracts/errors.ts';
 import type { GetResult, QuorumReport, WriteResult } from '../../../../src/coordinator/api.ts';
 import { formatDot, sameDot } from '../../../../src/core/causality/dot.ts';
+import type { Sibling } from '../../../../src/core/causality/sibling-list.ts';
 import { timestampMs } from '../../../../src/core/causality/timestamp.ts';
 import { type DecodedEntry, decodeEntries } from '../../../../src/core/crdt/entries.ts';
 import { bucketOf, keyOf, type ObjectKey, objectKey } from '../../../../src/core/ids.ts';
 import { DELETE } from '../../../../src/core/key-change.ts';
+import { awaitDeletedDuplicates } from '../../checkers/receipts.ts';
 import { linksOf } from '../../planning/links.ts';
 import { type Simulation, textOf } from '../../simulation.ts';
 import type { Machine } from '../../world/machine.ts';
@@ -68,12 +70,8 @@ export class RetryingClients implements Workload {
       return `${who} stores ${what} as ${formatDot(dot)} over [${replaced.slice(-8).map(formatDot)}]: ${entries.join('; ')}`;
     });
     if (call === undefined) return;
-    const elements = decodeEntries(before).entries.filter(
-      ({ entry, sibling }) =>
-        (entry.kind === 'member' || entry.kind === 'register') && replaced.some((one) => sameDot(one, sibling.dot)),
-    );
-    const dots = elements.map(({ sibling }) => formatDot(sibling.dot));
-    call.copies.push({ atMs: simulation.world.nowMs, replaced: dots.join() });
+    const gone = before.filter((sibling) => replaced.some((one) => sameDot(one, sibling.dot)));
+    call.copies.push({ atMs: simulation.world.nowMs, added: elementsIn(added), replaced: elementsIn(gone) });
     const { cutsOffMs } = call.operation;
     if (call.copies.length > 1) simulation.tally.note('an operation was stored twice');
     else if (cutsOffMs !== undefined) this.cutOff(machine, cutsOffMs);
@@ -87,6 +85,7 @@ export class RetryingClients implements Workload {
     const { idempotencyMs } = simulation.plan.shape;
     if (idempotencyMs === undefined) return;
     await simulation.until(idempotencyMs + RECEIPTS_GO_MS, () => false);
+    await awaitDeletedDuplicates(simulation, [...this.histories.keys()]);
     await this.readAll();
   }
 
@@ -97,6 +96,7 @@ export class RetryingClients implements Workload {
 
   private async readAll(): Promise<void> {
     const { simulation } = this;
+    if (simulation.violations.length > 0) return;
     const left = new Map(this.operations.map((one) => [addressOf(one), one]));
     for (let count = 0; count < LAST_READS && left.size > 0; count++) {
       for (const [key, operation] of left)
@@ -152,7 +152,8 @@ export class RetryingClients implements Workload {
     const [first] = siblings;
     if (siblings.length > 1) this.simulation.violated('retries', `${addressOf(operation)} has several values`);
     const fields = first === undefined ? new Map() : fieldsOf(operation.type, Buffer.from(first.value).toString());
-    return { fields, context, expiresMs: this.worldMsOf(first?.expiresMs ?? NEVER) };
+    const dots = first?.merged?.dots.map(formatDot) ?? [];
+    return { fields, context, dots, expiresMs: this.worldMsOf(first?.expiresMs ?? NEVER) };
   }
 
   private async write(operation: RetriedOperation, seen: Read | undefined): Promise<void> {
@@ -242,6 +243,12 @@ export class RetryingClients implements Workload {
     else this.simulation.violated('crash', `a request failed in a way that is no answer: ${textOf(error)}`);
   }
 }
+
+/** The dots of members and registers. */
+const elementsIn = (siblings: readonly Sibling[]): readonly string[] =>
+  decodeEntries(siblings).entries.flatMap(({ entry, sibling }) =>
+    entry.kind === 'member' || entry.kind === 'register' ? formatDot(sibling.dot) : [],
+  );
 
 const addressOf = ({ type, key }: RetriedOperation): ObjectKey => objectKey(BUCKET, `${type}${key}`);
 const turnOf = ({ client, key }: RetriedOperation): string => `${client} ${key}`;
