@@ -156,7 +156,7 @@ class RaceChecker {
 
   /** Why a blind put may stay beside another one. */
   private whySibling(put: RacingWrite): Excuse | undefined {
-    return this.whyUnchecked(put) ?? (isStoredAgain(put) ? 'a retry raced' : undefined);
+    return this.whyUnchecked(put) ?? (mayHaveRaced(put) ? 'a retry raced' : undefined);
   }
 
   /** Why a put may outlive a write that should have replaced it. */
@@ -169,7 +169,7 @@ class RaceChecker {
     }
     if (isLww && write.beganMs <= put.majorityAcknowledgedMs + this.skewMs) return 'clocks differed';
     // With more than three owners, the write may miss every node that knows the timestamp of the other copy.
-    const isMissed = isStoredAgain(put) && this.simulation.plan.shape.n > 3;
+    const isMissed = mayHaveRaced(put) && this.simulation.plan.shape.n > 3;
     return this.whyUnchecked(write) ?? (isMissed ? 'a retry raced' : undefined);
   }
 
@@ -266,6 +266,8 @@ const isKeyed = ({ operation }: RacingWrite): boolean => operation.retries !== u
 const isLastingPut = ({ operation }: RacingWrite): boolean => operation.kind === 'put' && operation.ttlMs === undefined;
 const mayBeApplied = ({ attempts }: RacingWrite): boolean => attempts.some(({ isNotApplied }) => !isNotApplied);
 const isStoredAgain = ({ attempts, copies }: RacingWrite): boolean => attempts.length > 1 && copies.length > 1;
+/** A client that sends ages retries only an attempt that it has abandoned, and its retry's receipt removes that one. */
+const mayHaveRaced = (put: RacingWrite): boolean => isStoredAgain(put) && !put.operation.sendsAges;
 const endOf = ({ attempts }: RacingWrite): number => Math.max(...attempts.map(({ endedMs }) => endedMs));
 
 const precedes = (write: RacingWrite, put: RacingWrite): boolean =>
