@@ -75,4 +75,15 @@ export const RETRY_SCENARIOS: ReadonlyMap<string, Plan> = new Map([
       [0, 5000, 0],
     ),
   ],
+  [
+    'a removal leaves nothing at an owner that has missed an earlier member, whose ttl was lifted',
+    {
+      ...retries([
+        { atMs: 0, nodes: [0], steps: [add('milk')], ttlMs: 1500 },
+        { atMs: 20, nodes: [2], steps: [add('tea')] },
+        { atMs: 21, nodes: [2], steps: [remove('tea')] },
+      ]),
+      faults: [{ kind: 'lag', atMs: START_MS - 1, links: [[0, 2]], delayMs: 200, forMs: 200 }],
+    },
+  ],
 ]);
