@@ -67,9 +67,7 @@ export interface StoreApi {
    */
   deleteBucket(bucket: string, timeoutMs: number): Promise<readonly NodeId[]>;
   /** Changes the given settings, and keeps the others. Result and errors: as putBucket. */
-  changeSettings(settings: Partial<ClusterSettings>, timeoutMs: number): Promise<readonly NodeId[]>;
-  /** As changeSettings, without its result. */
-  putSettings(settings: Partial<ClusterSettings>, timeoutMs: number): Promise<void>;
+  putSettings(settings: Partial<ClusterSettings>, timeoutMs: number): Promise<readonly NodeId[]>;
   tokens(): readonly AccessToken[];
   /** Errors: as putBucket; conflict if another token has the name. */
   addToken(token: AccessToken, timeoutMs: number): Promise<void>;

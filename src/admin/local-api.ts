@@ -248,11 +248,7 @@ export class LocalApi implements StoreApi {
     return this.management.put(bucket, properties, timeoutMs);
   }
 
-  async putSettings(settings: Partial<ClusterSettings>, timeoutMs: number): Promise<void> {
-    await this.changeSettings(settings, timeoutMs);
-  }
-
-  changeSettings(settings: Partial<ClusterSettings>, timeoutMs: number): Promise<readonly NodeId[]> {
+  putSettings(settings: Partial<ClusterSettings>, timeoutMs: number): Promise<readonly NodeId[]> {
     return this.membership.proposals.putSettings(settings, timeoutMs);
   }
 

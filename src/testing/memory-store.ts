@@ -306,11 +306,7 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
     return (this.deletedIn.get(bucket) ?? 0) > since;
   }
 
-  async putSettings(settings: Partial<ClusterSettings>): Promise<void> {
-    await this.changeSettings(settings);
-  }
-
-  async changeSettings(settings: Partial<ClusterSettings>): Promise<readonly NodeId[]> {
+  async putSettings(settings: Partial<ClusterSettings>): Promise<readonly NodeId[]> {
     this.version++;
     this.settings = { ...this.settings, ...settings };
     return [];

@@ -122,7 +122,7 @@ export class PartitionedStore extends MemoryStore {
     return super.putBucket(...change).then(() => this.cutOff);
   }
 
-  override changeSettings(...change: Parameters<MemoryStore['changeSettings']>): Promise<readonly NodeId[]> {
-    return super.changeSettings(...change).then(() => this.cutOff);
+  override putSettings(...change: Parameters<MemoryStore['putSettings']>): Promise<readonly NodeId[]> {
+    return super.putSettings(...change).then(() => this.cutOff);
   }
 }

@@ -76,7 +76,7 @@ export const clusterRoutes = new Hono<Environment>()
     c.json(await c.env.http.api.quorums(aimOf(c.req.valid('query')))),
   )
   .put('/settings', allow('admin'), accept({ query: CHANGE_QUERY, body: settingsSchema }), (c) =>
-    confirmed(c, (api, leftMs) => api.changeSettings(c.req.valid('json'), leftMs)),
+    confirmed(c, (api, leftMs) => api.putSettings(c.req.valid('json'), leftMs)),
   )
   .get('/plan', allow('admin'), accept(), async (c) => c.json(await c.env.http.api.changes.plan()))
   .post('/plan', allow('admin'), accept({ query: CHANGE_QUERY, body: STAGED_CHANGE }), (c) =>

@@ -44,7 +44,7 @@ describe.each([
       await cluster.pass(agoMs);
       expect(await change()).toEqual(cutOff);
       expect(await cluster.settle(api.putBucket('locks', { ttl: '1h' }, 5000))).toEqual(cutOff);
-      expect(await cluster.settle(api.changeSettings({ w: 1 }, 5000))).toEqual(cutOff);
+      expect(await cluster.settle(api.putSettings({ w: 1 }, 5000))).toEqual(cutOff);
       cluster.loses = () => false;
       await cluster.pass(5000);
       expect(await change()).toEqual([]);

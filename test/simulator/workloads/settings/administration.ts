@@ -78,7 +78,7 @@ async function inspect({ api, membership }: Serving): Promise<Metadata> {
   return { ...api.cluster().settings, ...Object.fromEntries(api.tokens().map(({ name, id }) => [name, id])) };
 }
 
-function change(api: StoreApi, input: AdminChange, timeoutMs: number): Promise<void> {
+function change(api: StoreApi, input: AdminChange, timeoutMs: number): Promise<unknown> {
   if (input.kind === 'settings') return api.putSettings(input.settings, timeoutMs);
   if (input.kind === 'remove token') return api.removeToken(input.name, timeoutMs);
   const rules = { read: [{ bucket: 'b', prefix: input.id }], write: [], metrics: false, admin: false };
