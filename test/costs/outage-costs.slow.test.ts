@@ -16,6 +16,6 @@ describe.each([3, 5])('with one of %i nodes down', (nodes) => {
       expect(late[unit], unit).toBeLessThanOrEqual(3 * healthy[unit]);
     }
     // Each new key gets a hint.
-    if (!name.includes('expiring')) expect(late.records).toBeLessThanOrEqual(1.2 * early.records);
+    if (!name.includes('expiring')) expect(late.recordsMax).toBeLessThanOrEqual(1.2 * early.recordsMax);
   });
 });

@@ -15,6 +15,8 @@ export interface OutageCost {
   readonly sentBytes: number;
   /** At the end: objects, hints and index entries. */
   readonly records: number;
+  /** The most in {@link SAMPLES} counts. The deltas of a hint pile up and are merged, so one count depends on its moment. */
+  readonly recordsMax: number;
 }
 
 export interface OutageCosts {
@@ -28,6 +30,7 @@ export interface OutageCosts {
 type Send = (keys: KeyApi, index: number) => Promise<unknown>;
 
 const BEFORE_EARLY = 1000;
+const SAMPLES = 10;
 const WINDOW = 2000;
 /** One request for each millisecond. */
 const ROUND = 20;
@@ -88,14 +91,17 @@ export async function countOutageCosts(nodes: number, send: Send, requests: numb
     return receiver === undefined ? [] : [send(receiver.keys, index)];
   };
   const costOf = async (count: number): Promise<OutageCost> => {
+    const roundsPerSample = Math.ceil(count / ROUND / SAMPLES);
+    let recordsMax = 0;
     const { traffic, loggedBytes } = await cluster.meter(async () => {
       for (let left = count; left > 0; left -= ROUND) {
         const round = Promise.all(Array.from({ length: ROUND }, sendNext).flat());
         await cluster.settle(Promise.all([round, cluster.sleep(ROUND_MS)]));
+        if ((Math.ceil(left / ROUND) - 1) % roundsPerSample === 0) recordsMax = Math.max(recordsMax, cluster.records);
       }
     });
     const sentBytes = [...traffic.values()].reduce((sum, { bytes }) => sum + bytes, 0);
-    return { loggedBytes: loggedBytes / count, sentBytes: sentBytes / count, records: cluster.records };
+    return { loggedBytes: loggedBytes / count, sentBytes: sentBytes / count, records: cluster.records, recordsMax };
   };
   // Until each key has as many receipts as it keeps.
   await costOf(8 * MANY_KEYS);
