@@ -6,7 +6,7 @@ import { admission } from '../../replica/admission.ts';
 import { LwwProof } from '../../replica/expiry/lww-proof.ts';
 import { Fallback } from '../../replica/hints/fallback.ts';
 import { hintHandler, KEEP_HINT, READ_HINT, readHintHandler } from '../../replica/hints/hint-messages.ts';
-import { HintStore } from '../../replica/hints/hint-store.ts';
+import { HintStore, type HintStoreHooks } from '../../replica/hints/hint-store.ts';
 import { HybridClock } from '../../replica/hybrid-clock.ts';
 import { FETCH_DELTAS, fetchDeltasHandler } from '../../replica/messages/fetch-deltas.ts';
 import { KeySummaries, READ_SUMMARY, summaryHandler } from '../../replica/messages/key-summaries.ts';
@@ -34,10 +34,11 @@ export function createReplicaLayer(base: NodeBase, hooks: Hooks) {
   const { store, clock, logger } = common;
   const data = createReplicas(base, hooks);
   const { replicas, versions } = data;
-  const hints = new HintStore(store, clock, config.limits.hintBytes, logger, {
+  const hintHooks: HintStoreHooks = {
     changed: (...change) => fallback.hintChanged(...change),
     hasStrays: (partition, dots) => recovery.previous.hasStrays(partition, dots),
-  });
+  };
+  const hints = new HintStore(store, clock, config.limits.hintBytes, logger, hintHooks, config.limits.objectBytes);
   const fallback: Fallback = new Fallback({ store, hints, replicas, versions });
   const recovery: Recovery = new Recovery({
     ...common,

@@ -112,6 +112,7 @@ export class HintStore {
     readonly bytesMax: number,
     logger: Logger,
     private readonly hooks: HintStoreHooks = {},
+    private readonly objectBytes = Number.POSITIVE_INFINITY,
   ) {
     this.records = new HintRecords(store);
     this.emptiedMs = clock.monotonicMs();
@@ -190,11 +191,13 @@ export class HintStore {
 
   /**
    * The hint's context, if deltas may extend it. Each leaves gaps there, which only a whole value closes. So that is
-   * needed again after about as many deltas as the value has entries.
+   * needed again after about as many deltas as the value has entries. It is also needed once the hint outgrows its key,
+   * since no delta removes the receipts that owners have evicted.
    */
   extensibleContext(target: MemberNumber, key: ObjectKey): DotSet | undefined {
     const container = this.hint(target, key)?.container;
-    return container === undefined || isScattered(container.context, container) ? undefined : container.context;
+    if (container === undefined || statsOf(container.siblings).bytes > this.objectBytes) return undefined;
+    return isScattered(container.context, container) ? undefined : container.context;
   }
 
   /** Whether it is not worth asking for the whole value of a hint. */

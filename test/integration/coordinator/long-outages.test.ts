@@ -94,6 +94,21 @@ describe('receipts of increments (drop-on-proof)', () => {
     expect(cluster.log.join('\n')).toContain('could count twice');
   });
 
+  it('do not pile up in a hint after the owners have evicted them', async () => {
+    const { cluster, write, wait, three, outsider } = await start({
+      nodes: 4,
+      idempotencyMs: 1000,
+      objectBytes: 1 << 17,
+    });
+    await cluster.stop(three);
+    await wait(3000);
+    for (let count = 0; count < 60; count++) {
+      await write(operate(PLUS_ONE_EACH, { idempotencyKey: `${count}` }));
+      await wait(4000);
+    }
+    expect(cluster.node(outsider).hints.bytes).toBeLessThan(2 << 17);
+  });
+
   it('of duplicates that are due to go make every owner reject a removal that would race their subtraction', async () => {
     const world = await start({ nodes: 4, idempotencyMs: 1000, objectBytes: 1 << 17 });
     const { cluster, api, write, read, value, wait, outsider } = world;
