@@ -89,7 +89,7 @@ export function runWrite(deps: EventualDeps, request: WriteRequest, task: WriteT
       request,
       explain: (exchanges, outcome) => explainWrite(task, exchanges, outcome),
       done(applied, explanation) {
-        deps.counts.unchecked += Number(machine.isUnchecked);
+        deps.counts.unchecked += Number(machine.hasMissedMajority);
         deps.counts.hedged += machine.hedges;
         resolve(resultOf(deps, task.view, machine.write, applied, explanation));
       },
@@ -134,6 +134,7 @@ export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize
     sums: opened?.sums,
     timestamp: undefined,
     isTimestampFinal: false,
+    isUnchecked: false,
     attempt: attemptOf(request),
     rank: opened && rankOf(request, opened.timestamp, isLww),
     majorityZone: undefined,

@@ -98,7 +98,7 @@ export function withSummary(
  * follows such an acknowledgement. A minority proves nothing, and the operation may have waited long for more replies.
  */
 export function finalTimestamp(arrivedAt: Timestamp, summary: KeySummary, hasMajority: boolean): Timestamp {
-  return Math.max(arrivedAt, hasMajority ? summary.timestamp : summary.latest + 1) as Timestamp;
+  return hasMajority ? summary.timestamp : (Math.max(arrivedAt, summary.latest + 1) as Timestamp);
 }
 
 /** Every write has all fields from the start, so a copy keeps its hidden class in V8, and its users stay fast. */

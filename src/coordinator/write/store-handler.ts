@@ -1,6 +1,6 @@
 /** Coordinates the writes that other nodes have forwarded. */
 
-import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
+import { NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts';
 import type { KeySummary } from '../../core/contexts/key-summary.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
 import type { OutcomeListener } from '../api.ts';
@@ -39,10 +39,11 @@ function coordinate(deps: EventualDeps, message: StoreMessage, timeoutMs: number
   // LWW does not apply to operations, and only these read here.
   const policy = policyOf(write, false);
   if (mode === 'repeat' || !policy.readsForReceipt) return storeAndReplicate(deps, message, timeoutMs, listener);
+  // The hybrid clock of the other node may be far ahead.
+  const arrivedAt = Math.min(write.timestamp ?? Infinity, deps.hlc.next(NO_TIMESTAMP)) as Timestamp;
   const machine = new WriteMachine(deps, {
-    ...{ write, policy, view, zone, timeoutMs, isForwarded: true },
+    ...{ write, policy, view, zone, timeoutMs, arrivedAt, isForwarded: true },
     ...{ isBatched: false, batchSize: 0, isLww: false, r: undefined, readAt: undefined },
-    arrivedAt: write.timestamp ?? deps.hlc.next(NO_TIMESTAMP),
   });
   drive(deps, { machine, channels: deps.writeChannels, timeoutMs, ...listener });
 }

@@ -27,17 +27,21 @@ export const STORE = defineMethod('store', 38, {
   keyOf: (body) => readStoreRequest(body).write,
 });
 
-/** The second field has the kind of the attempt, the mode, and one bit for a blind write. */
+/** The second field has, from its lowest bit: `isBlind`, the mode, the kind of the attempt, and `isUnchecked`. */
+const MODE_SHIFT = 1;
 const ATTEMPT_SHIFT = 3;
+const TWO_BITS = 3;
+const IS_UNCHECKED = 32;
 
 /**
- * `withAttempt`: only since folder format 8. Without it, every write passes for a first attempt, so the node that forwards
- * an operation must read for its receipt itself.
+ * `withAttempt`: only since folder format 8. Without it, every write passes for a checked first attempt, so the node
+ * that forwards an operation must read for its receipt itself.
  */
 export function writeStoreRequest(out: ByteWriter, { write, mode }: StoreMessage, withAttempt: boolean): void {
   const { epoch, timestamp = NO_TIMESTAMP, rank = NO_TIMESTAMP, majorityZone = '', isBlind = false } = write;
-  const attempt = withAttempt ? ATTEMPT_KINDS.indexOf(write.attempt ?? 'unknown') : 0;
-  out.varint(epoch).u8((attempt << ATTEMPT_SHIFT) | (STORE_MODES.indexOf(mode) << 1) | Number(isBlind));
+  const attempt =
+    (ATTEMPT_KINDS.indexOf(write.attempt ?? 'unknown') << ATTEMPT_SHIFT) | (write.isUnchecked ? IS_UNCHECKED : 0);
+  out.varint(epoch).u8((withAttempt ? attempt : 0) | (STORE_MODES.indexOf(mode) << MODE_SHIFT) | Number(isBlind));
   writeForwardedWrite(out.varint(timestamp).varint(rank).string(majorityZone), write);
 }
 
@@ -45,12 +49,21 @@ export function writeStoreRequest(out: ByteWriter, { write, mode }: StoreMessage
 export function readStoreRequest(source: ByteReader): Pick<StoreMessage, 'write' | 'mode'> {
   source.varint();
   const code = source.u8();
-  const mode = STORE_MODES[(code % (1 << ATTEMPT_SHIFT)) >> 1];
-  const attempt = ATTEMPT_KINDS[code >> ATTEMPT_SHIFT];
-  if (mode === undefined || attempt === undefined) throw new DecodeError('a write in an unknown mode');
+  const mode = STORE_MODES[(code >> MODE_SHIFT) & TWO_BITS];
+  const attempt = ATTEMPT_KINDS[(code >> ATTEMPT_SHIFT) & TWO_BITS];
+  if (mode === undefined || attempt === undefined || code >= 2 * IS_UNCHECKED)
+    throw new DecodeError('a write in an unknown mode');
   const timestamp = (source.varint() || undefined) as Timestamp | undefined;
   const rank = (source.varint() || undefined) as Timestamp | undefined;
-  const fixed = { timestamp, attempt, rank, majorityZone: source.string() || undefined, isBlind: code % 2 === 1 };
+  const isUnchecked = (code & IS_UNCHECKED) !== 0;
+  const fixed = {
+    timestamp,
+    attempt,
+    isUnchecked,
+    rank,
+    majorityZone: source.string() || undefined,
+    isBlind: code % 2 === 1,
+  };
   return { write: Object.assign(readForwardedWrite(source), fixed), mode };
 }
 

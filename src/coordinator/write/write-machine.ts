@@ -5,7 +5,7 @@ import type { KeySummary } from '../../core/contexts/key-summary.ts';
 import { forwardedName } from '../../core/idempotency/forwarded-name.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
-import { requiredBy } from '../../core/quorum/quorum-spec.ts';
+import { isBelowMajority, requiredBy } from '../../core/quorum/quorum-spec.ts';
 import { ALL_ZONES } from '../../core/versions/version.ts';
 import type { DataFolder } from '../../membership/joining/data-folder.ts';
 import type { HybridClock } from '../../replica/hybrid-clock.ts';
@@ -84,6 +84,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   /** The client's write, with the context, timestamp and idempotency key that it has been given since. */
   write: WriteToStore;
   private attempts = new StoreAttempts();
+  private hasRead = false;
   /** How many other nodes have replied to a read that found no receipt: see {@link WriteMachine.mustConfirm}. */
   private unconfirmedReplies = 0;
   /** The merged context of the majority that an operation has read for its receipt. */
@@ -93,7 +94,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   /** The write's `r` has asked for less than a majority. */
   private hasChosenMinority = false;
   /** For metrics only: the write wanted the summaries of a majority, and went on without. */
-  isUnchecked = false;
+  hasMissedMajority = false;
   hedges = 0;
 
   constructor(
@@ -255,7 +256,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     if (policy.isRanked && write.context === undefined && isAheadOfRetries(this.task, summary))
       this.write = withFields(this.write, { rank: arrivedAt });
     this.hasChosenMinority = wantsMinority;
-    this.isUnchecked = !wantsMinority;
+    this.hasMissedMajority = !wantsMinority;
     return this.store('final');
   }
 
@@ -265,12 +266,18 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
    * timestamp of each copy is that of its coordinator's read.
    */
   private adopt(summary: KeySummary, majorityZone: string | undefined): void {
-    const { policy, arrivedAt } = this.task;
+    const { policy, view, arrivedAt } = this.task;
     const write = withSummary(this.task, summary, majorityZone);
     this.write = this.attempts.mayHaveStored ? withFields(this.write, { receipts: write.receipts }) : write;
+    this.hasRead = true;
+    if (!policy.readsForReceipt && (!policy.mayBeRetry || write.change.kind === 'put')) return;
+    const isUnchecked = majorityZone !== ALL_ZONES || isBelowMajority(write.w, view.state.n);
+    this.write = withFields(this.write, { isUnchecked });
     if (!policy.readsForReceipt) return;
+    // A summary of the previous release may omit timestamps, so the operation must still follow the entries that it finds.
+    const isTimestampFinal = this.queries.folder.hasLatestFormat;
     const timestamp = finalTimestamp(arrivedAt, summary, majorityZone !== undefined);
-    this.write = withFields(this.write, { timestamp, isTimestampFinal: true });
+    this.write = withFields(this.write, { timestamp, isTimestampFinal });
   }
 
   /** An owner has found that a write which has read nothing would lose receipts, or lose to an earlier LWW write. */
@@ -296,8 +303,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     this.state = { name: 'storing', mode };
     if (to === undefined) return this.attempts.silent.length > 0 ? NO_EFFECTS : this.fail();
     const isLocal = to === this.queries.self;
-    if (mode !== 'repeat' && isLocal && policy.readsForReceipt && !this.write.isTimestampFinal)
-      return this.readSummaries('reading');
+    if (mode !== 'repeat' && isLocal && policy.readsForReceipt && !this.hasRead) return this.readSummaries('reading');
     if (mode === 'final' && this.mustConfirm(isLocal)) return this.confirm();
     if (!isLocal) this.write = this.forwarded();
     this.attempts.asked(to);
@@ -326,7 +332,8 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   private forwarded(): WriteToStore {
     const { write, queries } = this;
     const { policy, arrivedAt, readAt = NO_TIMESTAMP, timeoutMs } = this.task;
-    if (policy.readsForReceipt) return withFields(write, { timestamp: write.timestamp ?? arrivedAt });
+    if (policy.readsForReceipt && queries.folder.hasLatestFormat)
+      return withFields(write, { timestamp: write.timestamp ?? arrivedAt });
     if (!this.isRepeatable) return write;
     // Under LWW, `timestampAfter` may be far in the past. An owner rejects that in a put, but not in an operation.
     if (write.change.kind === 'operate')

@@ -4,7 +4,7 @@ import type { Sibling } from '../causality/sibling-list.ts';
 import { type Timestamp, timestampMs } from '../causality/timestamp.ts';
 import { groupedBy } from '../lists.ts';
 import type { CrdtType } from '../versions/version.ts';
-import { hashOfReplaced, hiddenEntries, mayHaveTwin } from './duplicate-entries.ts';
+import { hashOfReplaced, hiddenEntries } from './duplicate-entries.ts';
 import {
   type CrdtEntry,
   type DecodedEntries,
@@ -17,12 +17,12 @@ import {
   isValueExpired,
   latestOf,
   ownState,
-  receiptsVersion,
   valuesOf,
 } from './entries.ts';
 import { type Expiry, expiryToCopy } from './expiry-entry.ts';
 import { type Operation, onlyRemoves, type Step } from './operation.ts';
-import { fieldHash, fieldsOfAttempt, type OperationReceipt, ReceiptList } from './receipt-list.ts';
+import { type NewReceipt, pageWith } from './operation-receipts.ts';
+import { BARE_FIELDS, fieldHash, fieldsOfAttempt, type ReceiptFields, UNCHECKED_FIELDS } from './receipt-list.ts';
 import { LatestStates, type SumState } from './sum-states.ts';
 import { incrementedSum, type RemovalContext, removedSums, statesRemoved, sumOf } from './sums.ts';
 
@@ -36,12 +36,6 @@ export interface OperationContext extends RemovalContext {
   readonly expiresMs: number | undefined;
   /** Undefined if the client does not retry the operation. */
   readonly receipt: NewReceipt | undefined;
-}
-
-export interface NewReceipt extends Pick<OperationReceipt, 'fingerprint' | 'digest'> {
-  readonly expiresMs: number;
-  /** Whether it may have an `AttemptRecord`. Without one, no duplicate of the operation is hidden. */
-  readonly mayRecordAttempt?: boolean;
 }
 
 /** The change that an operation makes to a key: `added` replaces the siblings that `covered` has. */
@@ -79,7 +73,7 @@ export function applyOperation(
   const change = new DeltaBuilder(type, { entries: ofValue, receipts }, ctx);
   for (const step of steps) change.applyStep(step);
   change.noteExpiry(onlyRemoves(operation));
-  change.noteReceipts();
+  change.noteReceipts(steps);
   change.noteRemovedSums(entries);
   const sums = new LatestStates([...ctx.sums, ...change.counted]).all;
   return { covered: dotSetOf(change.covered), added: change.added, sums, unseen: dotSetOf(change.unseen) };
@@ -105,10 +99,11 @@ class DeltaBuilder {
   private readonly sinceMs: number | undefined;
   /** The same for the entries that always record it: see {@link recordsBeginning}. */
   private readonly beganMs: number | undefined;
-  private readonly increments: { readonly by: number; readonly field: number; readonly since: number }[] = [];
+  private readonly increments: ReceiptFields[] = [];
   /** The entries that the steps have replaced or removed, except the sums that they continue. */
   private readonly replaced: Dot[] = [];
-  private readonly written: CrdtEntry[] = [];
+  private removesUnseen = false;
+  private hidden: ReadonlySet<Sibling> | undefined;
   private readonly hashes = new Set<number>();
 
   constructor(
@@ -165,33 +160,23 @@ class DeltaBuilder {
     this.add({ kind: 'expiry', field: '' }, expiry);
   }
 
-  /** Call it after all entries are added. An operation rewrites one page of receipts; each page expires as a whole. */
-  noteReceipts(): void {
+  /** Call it after all entries are added. */
+  noteReceipts(steps: readonly Step[]): void {
     const { dot, timestamp, receipt, nowMs } = this.ctx;
     if (receipt === undefined) return;
-    // An expired page is not continued: another owner may be folding its duplicates.
-    const open = this.before.receipts.find(
-      ({ sibling, list, expiresMs = 0 }) =>
-        sibling.dot.actor === dot.actor && expiresMs > nowMs && !list.isFull && list.namesSums,
-    );
-    if (open !== undefined) this.covered.push(open.sibling.dot);
-    const list = (open?.list ?? ReceiptList.EMPTY).plus(this.newReceipts(receipt));
-    const latest = Math.max(timestamp, open?.timestamp ?? timestamp) as Timestamp;
-    this.addVersion(receiptsVersion(list, latest, Math.max(receipt.expiresMs, open?.expiresMs ?? 0)));
+    const fields = [...this.increments, ...this.fieldsForTwins(steps, receipt)];
+    const write = { dot, dots: this.added.length, timestamp, nowMs, receipt };
+    const { version, replaced } = pageWith(this.before.receipts, write, fields.length === 0 ? [BARE_FIELDS] : fields);
+    this.covered.push(...replaced);
+    this.addVersion(version);
   }
 
-  private newReceipts({ fingerprint, digest, mayRecordAttempt }: NewReceipt): Parameters<ReceiptList['plus']>[0] {
-    const { counter } = this.ctx.dot;
-    const dots = this.added.length;
-    const records = [...this.increments, ...(mayRecordAttempt ? this.attemptRecords() : [])];
-    if (records.length === 0) records.push({ by: 0, field: 0, since: 0 });
-    return records.map(({ by, field, since }) => ({ fingerprint, digest, counter, dots, by, field, since }));
-  }
-
-  /** None if the operation also removes what this owner lacks, since the record could not name all that it replaces. */
-  private attemptRecords(): readonly ReturnType<typeof fieldsOfAttempt>[] {
-    const removesUnseen = this.removedStates.size > 0 || this.written.some(({ kind }) => kind === 'removal');
-    if (removesUnseen || !this.written.some((entry) => mayHaveTwin({ entry }))) return [];
+  /** An operation that also removes what this owner lacks records no attempt: it cannot name all that it replaces. */
+  private fieldsForTwins(steps: readonly Step[], { standing }: NewReceipt): readonly ReceiptFields[] {
+    if (standing === undefined || steps.every(({ kind }) => kind === 'increment')) return [];
+    if (standing === 'unchecked') return [UNCHECKED_FIELDS];
+    const writesTwins = steps.some(({ kind }) => kind === 'add' || kind === 'assign');
+    if (!writesTwins || this.removesUnseen || this.removedStates.size > 0) return [];
     return [fieldsOfAttempt({ timestamp: this.ctx.timestamp, replaced: hashOfReplaced(this.replaced) })];
   }
 
@@ -203,7 +188,9 @@ class DeltaBuilder {
         this.replaced.push(one.sibling.dot);
     if (member === undefined) this.noteStates(field, current.entries);
     const seen = context === undefined ? EMPTY_DOTS : subtract(context, causalClock);
-    if (seen.length > 0) this.add({ kind: 'removal', field, member, seen });
+    if (seen.length === 0) return;
+    this.removesUnseen = true;
+    this.add({ kind: 'removal', field, member, seen });
   }
 
   private noteStates(field: string, entries: readonly DecodedEntry[]): void {
@@ -261,12 +248,15 @@ class DeltaBuilder {
   /** Errors: OperationRejection, if the field holds something else. */
   private ofKind(name: string, kind: CrdtEntry['kind']): FieldEntries {
     const field = this.field(name);
-    if ((field.kindLeft() ?? kind) === kind) return field;
-    const hidden = new Set(hiddenEntries(this.before).map(({ sibling }) => sibling));
-    const other = latestOf(field.left.filter(({ sibling }) => !hidden.has(sibling)))?.entry.kind ?? kind;
-    if (other === kind) return field;
+    const other = field.kindLeft((one) => one.entry.kind === kind || !this.isHidden(one));
+    if (other === undefined || other === kind) return field;
     const message = `the field ${JSON.stringify(name)} holds a ${NAMES[other]}, not a ${NAMES[kind]}`;
     throw new OperationRejection('wrong-type', message);
+  }
+
+  private isHidden({ sibling }: DecodedEntry): boolean {
+    this.hidden ??= hiddenEntries(this.before);
+    return this.hidden.has(sibling);
   }
 
   private replace(entries: readonly DecodedEntry[]): void {
@@ -288,7 +278,6 @@ class DeltaBuilder {
 
   private add(entry: CrdtEntry, expiry?: Expiry): Sibling {
     const { timestamp, expiresMs } = expiry ?? { timestamp: this.ctx.timestamp, expiresMs: this.expiresMs };
-    this.written.push(entry);
     const sinceMs = recordsBeginning(this.type, entry) ? this.beganMs : this.sinceMs;
     return this.addVersion(encodeEntry(this.type, entry, { timestamp, expiresMs, sinceMs }));
   }
@@ -354,9 +343,9 @@ class FieldEntries {
     return this.entries.filter((one) => !this.gone.has(one));
   }
 
-  /** The kind of the latest entry that is left. Call it after all removals. */
-  kindLeft(): CrdtEntry['kind'] | undefined {
-    this.kind ??= { left: latestOf(this.left)?.entry.kind };
+  /** The kind of the latest entry that is left, and counts. Call it after all removals. */
+  kindLeft(counts: (one: DecodedEntry) => boolean): CrdtEntry['kind'] | undefined {
+    this.kind ??= { left: latestOf(this.left.filter(counts))?.entry.kind };
     return this.kind.left;
   }
 

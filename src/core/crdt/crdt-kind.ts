@@ -6,7 +6,7 @@ import { timestampAt, timestampMs } from '../causality/timestamp.ts';
 import { expiryIn, isReceiptPage, isRemoval, mayExpire } from '../versions/encoded-version.ts';
 import type { ExpiryResult, IsStable, SiblingKind } from '../versions/kind.ts';
 import { statsOf } from '../versions/sibling-stats.ts';
-import { hiddenEntries } from './duplicate-entries.ts';
+import { decidingPages, hiddenEntries } from './duplicate-entries.ts';
 import { duplicateIncrements } from './duplicate-increments.ts';
 import {
   type DecodedEntries,
@@ -84,7 +84,7 @@ export function visibleUntilMs(siblings: Siblings): number {
 
 /** The values without their hidden entries, except those of which nothing else is left. They may have expired. */
 function shownValues(decoded: DecodedEntries): readonly (readonly DecodedEntry[])[] {
-  const hidden = new Set(hiddenEntries(decoded).map(({ sibling }) => sibling));
+  const hidden = hiddenEntries(decoded);
   const values = valuesOf(decoded.entries);
   const shown = hidden.size === 0 ? values : values.map((value) => value.filter(({ sibling }) => !hidden.has(sibling)));
   return shown.filter(hasContent);
@@ -119,7 +119,7 @@ export function onlyReceiptsExpire(siblings: Siblings): boolean {
  * - a value that has expired, once no write can arrive that would have prolonged it;
  * - a removal, once nothing can arrive that it removes;
  * - receipts that have expired, once no duplicate of their operations can arrive from another owner. They stay while
- *   they name an increment that is in the sums twice ({@link ./fold-duplicates.ts}), or hide an entry
+ *   they name an increment that is in the sums twice ({@link ./fold-duplicates.ts}), or decide whether an entry is hidden
  *   ({@link hiddenEntriesToDelete}).
  */
 export function withoutExpiredEntries(siblings: Siblings, nowMs: number, isStable: IsStable): ExpiryResult {
@@ -141,15 +141,17 @@ export function withoutExpiredEntries(siblings: Siblings, nowMs: number, isStabl
     const canDrop = isStable(timestampAt(expiresMs));
     for (const { sibling } of value) dropOrWait(sibling, expiresMs, canDrop);
   }
-  const pages = expiredPages(decoded, nowMs);
-  const hiding = pages.length === 0 ? undefined : pagesHidingEntries(decoded);
-  for (const { sibling, expiredMs } of pages)
-    dropOrWait(sibling, expiredMs, isStable(timestampAt(expiredMs)) && !hiding?.has(sibling));
+  const pages = decoded.receipts.filter(({ expiresMs = Number.POSITIVE_INFINITY }) => expiresMs <= nowMs);
+  if (pages.length > 0) {
+    const deciding = decidingPages(decoded);
+    const duplicates = new Set(duplicateIncrements(decoded).map(({ receipt }) => receipt.fingerprint));
+    for (const { sibling, list, expiresMs = nowMs } of pages) {
+      if (deciding.has(sibling)) dropOrWait(sibling, expiresMs, false);
+      else if (!list.hasAny(duplicates)) dropOrWait(sibling, expiresMs, isStable(timestampAt(expiresMs)));
+    }
+  }
   return { siblings: siblings.filter((one) => !expired.has(one)), blockedSinceMs };
 }
-
-export const pagesHidingEntries = (decoded: DecodedEntries): ReadonlySet<Sibling> =>
-  new Set(hiddenEntries(decoded).flatMap(({ pages }) => pages.map(({ sibling }) => sibling)));
 
 /**
  * The hidden entries that keep a page of receipts from going. Its expiry is stable, so the entries of all attempts have
@@ -160,17 +162,5 @@ export function hiddenEntriesToDelete(siblings: Siblings, nowMs: number, isStabl
     expiresMs <= nowMs && isStable(timestampAt(expiresMs));
   const pages = receiptPagesIn(statsOf(siblings).bookkeeping);
   if (pages.length < 2 || !pages.some(isDue)) return NO_SIBLINGS;
-  return hiddenEntries(decodeEntries(siblings)).flatMap((one) => (one.pages.some(isDue) ? one.sibling : []));
-}
-
-type ExpiredPage = ReceiptPage & { readonly expiredMs: number };
-
-/** The pages of receipts that have expired, without those that name an increment which is in the sums twice. */
-function expiredPages(decoded: DecodedEntries, nowMs: number): readonly ExpiredPage[] {
-  const expiredReceipts = decoded.receipts.flatMap((one) =>
-    one.expiresMs !== undefined && one.expiresMs <= nowMs ? { ...one, expiredMs: one.expiresMs } : [],
-  );
-  if (expiredReceipts.length === 0) return expiredReceipts;
-  const duplicates = new Set(duplicateIncrements(decoded).map(({ receipt }) => receipt.fingerprint));
-  return expiredReceipts.filter(({ list }) => !list.hasAny(duplicates));
+  return [...hiddenEntries(decodeEntries(siblings), isDue)];
 }

@@ -12,7 +12,7 @@ import type { Step } from './operation.ts';
 const RECEIPTS_END_MS = 600_000;
 
 const keyed = (fingerprint: number, more: OperationOptions = {}): OperationOptions => ({
-  receipt: { fingerprint, digest: 0, expiresMs: RECEIPTS_END_MS, mayRecordAttempt: true },
+  receipt: { fingerprint, digest: 0, expiresMs: RECEIPTS_END_MS, standing: 'checked' as const },
   ...more,
 });
 
@@ -72,12 +72,12 @@ describe('an entry whose twin is gone', () => {
   });
 
   it.each([
-    ['a receipt of the previous release', { mayRecordAttempt: false }],
+    ['a receipt of the previous release', { standing: undefined }],
     ['the receipt of another operation with the same name', { digest: 1 }],
     ['a receipt that had expired before the entry was written', { expiresMs: 1 }],
   ])('is shown if the twin has %s', (_, fields) => {
     const retry = {
-      receipt: { fingerprint: 1, digest: 0, expiresMs: RECEIPTS_END_MS, mayRecordAttempt: true, ...fields },
+      receipt: { fingerprint: 1, digest: 0, expiresMs: RECEIPTS_END_MS, standing: 'checked' as const, ...fields },
     };
     expect(afterRemoval(keyed(1), retry).merged()).toEqual({ items: ['tea'] });
   });
@@ -89,6 +89,20 @@ describe('an entry whose twin is gone', () => {
     owners.operate(1, TEA, keyed(1, { expiresMs: 300 }));
     owners.at(0).dropExpired();
     expect(owners.merged()).toEqual({ items: ['tea'] });
+  });
+
+  it('is shown for good if an unchecked write may have taken the twin, even if that receipt expires first', () => {
+    const owners = new Owners();
+    for (const at of [0, 1]) owners.operate(at, TEA, keyed(1));
+    owners.at(2).takeAllFrom(owners.at(1));
+    owners.operate(2, NO_TEA, { receipt: { fingerprint: 2, digest: 0, expiresMs: 1000, standing: 'unchecked' } });
+    for (const nowMs of [100, 1000, RECEIPTS_END_MS, RECEIPTS_END_MS + 1]) {
+      owners.merged();
+      owners.passTo(nowMs);
+      owners.at(0).dropExpired();
+      expect(owners.merged()).toEqual({ items: ['tea'] });
+    }
+    expect(decodeEntries(owners.at(0).siblings).receipts).toEqual([]);
   });
 
   it('keeps its receipts until it is deleted, which waits for their expiry to be stable', () => {

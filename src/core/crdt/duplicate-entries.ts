@@ -8,12 +8,16 @@
  * Law: an entry is hidden if one of its twins is gone, and
  * 1. its attempt has replaced nothing, or the same entries as the attempt of that twin;
  * 2. its value had begun when that twin was written, so the twin has not gone by expiring;
- * 3. it was written while the receipt of that twin was valid.
+ * 3. it was written while the receipt of that twin was valid;
+ * 4. no receipt is that of an unchecked write.
  *
  * Why 1? A twin also goes when another operation replaces it. Two clients add `tea` at one owner, and retry at another
  * in the other order. Each surviving entry has then lost its twin, and has replaced the twin of the other. With this
  * condition, whatever has replaced a twin lies deeper in the order of replacements than the hidden entry. So every chain
  * of hidden entries ends at one that is shown, or at a client's removal.
+ *
+ * Why 4? Without a majority, the late duplicate of an earlier removal is applied again, and may take a twin that its
+ * client never meant to remove.
  *
  * No merge drops a hidden entry, since a hint may bring a receipt before its entry. An owner deletes it with a write,
  * once the receipts have expired and that time is stable.
@@ -25,12 +29,6 @@ import { timestampMs } from '../causality/timestamp.ts';
 import { bisect, groupedBy, groupsBy } from '../lists.ts';
 import { type DecodedEntries, type DecodedEntry, entryName, type ReceiptPage, valuesOf } from './entries.ts';
 import { type AttemptRecord, attemptRecordIn, fieldHash, repeatedReceipts } from './receipt-list.ts';
-
-export interface HiddenEntry {
-  readonly sibling: Sibling;
-  /** The pages with the receipts of its attempt and of its twin's. Both must stay as long as the entry. */
-  readonly pages: readonly ReceiptPage[];
-}
 
 interface Attempt extends AttemptRecord {
   /** Equal for the attempts of one operation. */
@@ -49,6 +47,7 @@ interface Survivor {
 
 const NOTHING_REPLACED = 0;
 const NONE: readonly never[] = [];
+const NO_SIBLINGS: ReadonlySet<Sibling> = new Set();
 
 /** The value of {@link AttemptRecord.replaced} for these dots, in any order. */
 export function hashOfReplaced(dots: readonly Dot[]): number {
@@ -57,8 +56,32 @@ export function hashOfReplaced(dots: readonly Dot[]): number {
   return fieldHash(names.join()) || NOTHING_REPLACED + 1;
 }
 
-/** The entries ascend by dot, and lack those that a waiting removal has taken. An entry may be listed several times. */
-export function hiddenEntries(decoded: DecodedEntries): readonly HiddenEntry[] {
+/**
+ * The entries must ascend by dot, and lack those that a waiting removal has taken. `among`: finds only those for which
+ * such a page has the receipt of their attempt, or of their twin's.
+ */
+export function hiddenEntries(decoded: DecodedEntries, among = (_page: ReceiptPage) => true): ReadonlySet<Sibling> {
+  const survivors = allSurvivors(decoded);
+  if (survivors.length === 0 || uncheckedPage(decoded) !== undefined) return NO_SIBLINGS;
+  const chosen = survivors.filter(({ own, twin }) => among(own.page) || among(twin.page));
+  return new Set(chosen.map(({ entry }) => entry.sibling));
+}
+
+/** The pages of receipts without which an entry would be shown again, or would be hidden. */
+export function decidingPages(decoded: DecodedEntries): ReadonlySet<Sibling> {
+  const survivors = allSurvivors(decoded);
+  if (survivors.length === 0) return NO_SIBLINGS;
+  const unchecked = uncheckedPage(decoded);
+  const pages = unchecked === undefined ? survivors.flatMap(({ own, twin }) => [own.page, twin.page]) : [unchecked];
+  return new Set(pages.map(({ sibling }) => sibling));
+}
+
+/** One such page is enough. All owners choose the same, or each could drop the one that another keeps. */
+const uncheckedPage = ({ receipts }: DecodedEntries): ReceiptPage | undefined =>
+  receipts.findLast(({ list }) => list.hasUncheckedWrite);
+
+/** The entries for which conditions 1 to 3 hold. */
+function allSurvivors(decoded: DecodedEntries): readonly Survivor[] {
   const { entries, receipts } = decoded;
   if (receipts.length < 2 || !entries.some(mayHaveTwin)) return NONE;
   const operations = groupsBy(repeatedAttempts(decoded), ({ operation }) => operation);
@@ -67,13 +90,10 @@ export function hiddenEntries(decoded: DecodedEntries): readonly HiddenEntry[] {
   );
   if (survivors.length === 0) return NONE;
   const beginnings = beginningsOf(entries);
-  return survivors
-    .filter(({ entry, twin }) => (beginnings.get(entry) ?? Infinity) <= timestampMs(twin.timestamp))
-    .map(({ entry, own, twin }) => ({ sibling: entry.sibling, pages: [own.page, twin.page] }));
+  return survivors.filter(({ entry, twin }) => (beginnings.get(entry) ?? Infinity) <= timestampMs(twin.timestamp));
 }
 
-export const mayHaveTwin = ({ entry }: Pick<DecodedEntry, 'entry'>): boolean =>
-  entry.kind === 'member' || entry.kind === 'register';
+const mayHaveTwin = ({ entry }: DecodedEntry): boolean => entry.kind === 'member' || entry.kind === 'register';
 
 /** Empty unless conditions 1 and 3 hold. */
 function survivorsOf(own: Attempt, twin: Attempt): readonly Survivor[] {

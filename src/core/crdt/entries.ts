@@ -20,7 +20,7 @@ import { addDots, type DotSet, dotSetOf, hasDot, readDotSet, without, writeDotSe
 import type { Sibling } from '../causality/sibling-list.ts';
 import { dotsOfSiblings } from '../causality/sibling-list.ts';
 import { type Timestamp, timestampMs } from '../causality/timestamp.ts';
-import { isCollectable, isCrdtEntry, isExpiryVersion, isReceiptPage, isRemoval } from '../versions/encoded-version.ts';
+import { isCrdtEntry, isExpiryVersion, isReceiptPage, isRemoval } from '../versions/encoded-version.ts';
 import { CRDT_TYPES, type CrdtType, encodeVersion, headOf, openCrdtEntry } from '../versions/version.ts';
 import { fieldHash, ReceiptList } from './receipt-list.ts';
 import { LatestStates, NO_STATES, readSumStates, type SumState, writeSumStates } from './sum-states.ts';
@@ -245,9 +245,6 @@ export function typesIn(siblings: readonly Sibling[]): readonly ValueType[] {
     .map(({ version }) => headOf(version).crdtTag ?? 'value');
   return [...new Set(types)].filter((type) => type !== 'receipts');
 }
-
-export const hasPermanentEntry = (siblings: readonly Sibling[], type: CrdtType): boolean =>
-  siblings.some((one) => !isCollectable(one.version) && headOf(one.version).crdtTag === type && !isExpiryEntry(one));
 
 export const isExpiryEntry = ({ version }: Sibling): boolean => isExpiryVersion(version);
 

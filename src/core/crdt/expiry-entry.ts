@@ -36,8 +36,8 @@ const neverExpires = ({ expiresMs }: DecodedEntry): boolean => expiresMs === und
  * The entries for the expiry of a value that removals have emptied. They would stay until that time, or for ever. Empty
  * while the key has anything else but receipts: each change of any key asks this, and most end at the first sibling.
  *
- * The removal that empties a value covers them. Any other owner may only lack the remaining members, so what racing
- * removals leave is deleted once its timestamp is stable (rule drop-on-proof).
+ * An owner may only lack the remaining members, which would fall back to an earlier expiry. So it deletes these entries
+ * once their timestamp is stable (rule drop-on-proof).
  */
 export function orphanedExpiries(siblings: Siblings): Siblings {
   for (const sibling of siblings) if (!isReceiptPage(sibling.version) && !isExpiryEntry(sibling)) return NO_SIBLINGS;

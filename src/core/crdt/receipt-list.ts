@@ -41,14 +41,24 @@ export interface AttemptRecord {
   readonly replaced: number;
 }
 
-export const fieldsOfAttempt = ({ timestamp, replaced }: AttemptRecord) => ({
+/** The fields that differ between the receipts of one write. */
+export interface ReceiptFields extends Pick<OperationReceipt, 'by' | 'field'> {
+  readonly since: number;
+}
+
+/** For a write that has nothing else to record. */
+export const BARE_FIELDS: ReceiptFields = { by: 0, field: 0, since: 0 };
+/** In place of an {@link AttemptRecord}, for an unchecked write that may take members or registers. */
+export const UNCHECKED_FIELDS: ReceiptFields = { by: 0, field: 0, since: -1 };
+
+export const fieldsOfAttempt = ({ timestamp, replaced }: AttemptRecord): ReceiptFields => ({
   by: 0,
   field: replaced,
   since: -timestamp,
 });
 
 export const attemptRecordIn = ({ field, since = 0 }: OperationReceipt): AttemptRecord | undefined =>
-  since < 0 ? { timestamp: -since as Timestamp, replaced: field } : undefined;
+  since < UNCHECKED_FIELDS.since ? { timestamp: -since as Timestamp, replaced: field } : undefined;
 
 const PAGE_RECEIPTS = 128;
 const BYTES = 44;
@@ -117,6 +127,12 @@ export class ReceiptList {
     for (let at = this.firstFrom(fingerprint); at < this.length && this.fingerprintAt(at) === fingerprint; at++)
       found.push(this.at(at));
     return found;
+  }
+
+  get hasUncheckedWrite(): boolean {
+    for (let at = 0; at < this.length && this.namesSums; at++)
+      if (this.bytes.readDoubleLE(this.startOf(at) + SINCE) === UNCHECKED_FIELDS.since) return true;
+    return false;
   }
 
   hasAny(fingerprints: ReadonlySet<number>): boolean {

@@ -187,7 +187,7 @@ function dueTimesOf(siblings: readonly Sibling[]): readonly number[] {
   return times.length < 2 ? times : [...new Set(times)];
 }
 
-/** What racing removals have left of a set or map is due at once. */
+/** What removals have left of a set or map is due at once. */
 function orphanTimesOf(siblings: Siblings): readonly number[] {
   const orphans = orphanedExpiries(siblings);
   return orphans.length === 0 ? NO_TIMES : [timestampMs(lastTimestamp(orphans))];

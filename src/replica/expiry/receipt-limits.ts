@@ -1,7 +1,8 @@
 import type { Clock, Logger } from '../../contracts/ports.ts';
 import type { Dot } from '../../core/causality/dot.ts';
 import { timestampAt, timestampMs } from '../../core/causality/timestamp.ts';
-import { pagesHidingEntries, visibleEntries } from '../../core/crdt/crdt-kind.ts';
+import { visibleEntries } from '../../core/crdt/crdt-kind.ts';
+import { decidingPages } from '../../core/crdt/duplicate-entries.ts';
 import { duplicateIncrements } from '../../core/crdt/duplicate-increments.ts';
 import { decodeEntries, type ReceiptPage, receiptPagesIn } from '../../core/crdt/entries.ts';
 import { areWorthFolding, foldDuplicates } from '../../core/crdt/fold-duplicates.ts';
@@ -68,8 +69,10 @@ export class ReceiptLimits {
   ): void {
     const view = this.deps.currentView();
     if (view?.servingOwnersOf(replica.partition)[0]?.id !== this.deps.self) return;
-    const entries = visibleEntries(crdtEntriesIn(replica.container(key).siblings), nowMs);
-    const fold = foldDuplicates(entries, isFinal, timestampAt(nowMs));
+    const stored = crdtEntriesIn(replica.container(key).siblings);
+    const deciding = decidingPages(decodeEntries(stored));
+    const mayGo = (page: ReceiptPage): boolean => isFinal(page) && !deciding.has(page.sibling);
+    const fold = foldDuplicates(visibleEntries(stored, nowMs), mayGo, timestampAt(nowMs));
     if (fold !== undefined) replica.writeAsOwner(key, fold.covered, [fold.version]);
   }
 
@@ -86,8 +89,8 @@ export class ReceiptLimits {
     const lossesMs = [expiryOf(oldest), ...(isNearlyFull ? [] : this.lastSyncsMs(replica))];
     const decoded = decodeEntries(siblings);
     const duplicates = new Set(duplicateIncrements(decoded).map(({ receipt }) => receipt.fingerprint));
-    const hiding = pagesHidingEntries(decoded);
-    const isNeeded = ({ sibling, list }: ReceiptPage): boolean => hiding.has(sibling) || list.hasAny(duplicates);
+    const deciding = decidingPages(decoded);
+    const isNeeded = ({ sibling, list }: ReceiptPage): boolean => deciding.has(sibling) || list.hasAny(duplicates);
     const evicted: Dot[] = [];
     for (const page of waiting) {
       if (excessBytes <= 0 || isNeeded(page) || lossesMs.some((ms) => isAround(page, ms))) continue;

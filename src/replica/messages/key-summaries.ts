@@ -97,7 +97,7 @@ export class KeySummaries {
     const latest = Math.max(lastTimestamp(values), ofEntries) as Timestamp;
     return {
       context: replaceableBy(purpose, filled),
-      timestamp: this.timestampAfter(key, latest),
+      timestamp: isOperation(purpose) ? this.deps.hlc.next(latest) : this.timestampAfter(key, latest),
       latest,
       receipts: receiptsOf(values),
       sums: needsSums ? decodeEntries(siblings).entries.flatMap(({ state = [] }) => state) : NO_STATES,

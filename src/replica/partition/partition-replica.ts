@@ -294,7 +294,7 @@ export class PartitionReplica implements ReplicaKeys {
     return { isChanged, blockedSinceMs: blockedSinceMs ?? this.deleteOrphans(key, siblings, isStable), hasValue };
   }
 
-  /** Deletes what racing removals have left of a set or map. If that must wait, returns since when. */
+  /** Deletes what removals have left of a set or map. If that must wait, returns since when. */
   private deleteOrphans(key: ObjectKey, siblings: Siblings, isStable: IsStable): number | undefined {
     const orphans = orphanedExpiries(siblings);
     if (orphans.length === 0) return undefined;

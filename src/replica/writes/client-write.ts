@@ -48,6 +48,11 @@ export interface WriteToStore extends ForwardedWrite {
   readonly timestamp?: Timestamp | undefined;
   /** This node has read the key for a CRDT operation, which is then not raised. It is never sent to another node. */
   readonly isTimestampFinal?: boolean | undefined;
+  /**
+   * The write has an `Idempotency-Key`, and has read, but not a majority of all owners, or does not wait for one. It
+   * may then be the late duplicate of an acknowledged write.
+   */
+  readonly isUnchecked?: boolean | undefined;
   /** Default: `unknown`. */
   readonly attempt?: AttemptKind | undefined;
   /** Default: the timestamp. */

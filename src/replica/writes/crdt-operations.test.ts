@@ -8,6 +8,7 @@ import type { Actor } from '../../core/causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS } from '../../core/causality/dot-set.ts';
 import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
 import { isExpiryEntry } from '../../core/crdt/entries.ts';
+import { orphanedExpiries } from '../../core/crdt/expiry-entry.ts';
 import type { Step } from '../../core/crdt/operation.ts';
 import { epoch, objectKey, partition } from '../../core/ids.ts';
 import { reduce, visible } from '../../core/reduction/reduction.ts';
@@ -136,9 +137,8 @@ it('a delete takes sums of ended actors, and leaves their receipts', () => {
   expect(visible(deleted.stored.siblings, NO_TIMESTAMP, 0)).toEqual([]);
 });
 
-it('the removal of the last member leaves nothing, here and at an owner that gets its delta', () => {
+it('the removal of the last member leaves only the expiry, which members at other owners may need', () => {
   const added = apply(change('set', [add('a')]), here, 1);
-  const removed = apply(change('set', [remove('a')]), here, 3, added.stored);
-  expect([removed.stored.siblings, removed.delta?.siblings]).toEqual([[], []]);
-  expect(removed.delta?.context).toEqual(dotSetOf([...added.dots, ...removed.dots]));
+  const { siblings } = apply(change('set', [remove('a')]), here, 3, added.stored).stored;
+  expect([siblings.length, orphanedExpiries(siblings)]).toEqual([1, siblings]);
 });

@@ -2,11 +2,10 @@ import { StoreError } from '../../contracts/errors.ts';
 import { type Container, dotsOf, replaceCovered } from '../../core/causality/container.ts';
 import type { Dot } from '../../core/causality/dot.ts';
 import { addDots, type DotSet, dotSetOf, hasDot } from '../../core/causality/dot-set.ts';
-import { dotsOfSiblings, type Sibling, type Siblings, siblingsIn } from '../../core/causality/sibling-list.ts';
+import { type Sibling, type Siblings, siblingsIn } from '../../core/causality/sibling-list.ts';
 import { expiryTimeMs, type Timestamp } from '../../core/causality/timestamp.ts';
 import {
   applyOperation,
-  type NewReceipt,
   type OperationContext,
   type OperationDelta,
   OperationRejection,
@@ -16,22 +15,21 @@ import {
   coverable,
   decodeEntries,
   encodeEntry,
-  hasPermanentEntry,
   outlivesValue,
   receiptPagesIn,
   typesIn,
   type ValueType,
 } from '../../core/crdt/entries.ts';
 import { affectedBy } from '../../core/crdt/entry-index.ts';
-import { orphanedExpiries } from '../../core/crdt/expiry-entry.ts';
 import { pendingFold, predatesFold } from '../../core/crdt/fold-duplicates.ts';
 import type { Operation } from '../../core/crdt/operation.ts';
-import { fieldHash } from '../../core/crdt/receipt-list.ts';
+import { type NewReceipt, pageWith } from '../../core/crdt/operation-receipts.ts';
+import { fieldHash, UNCHECKED_FIELDS } from '../../core/crdt/receipt-list.ts';
 import { LatestStates, NO_STATES, type SumState } from '../../core/crdt/sum-states.ts';
 import { removedSums, statesRemoved } from '../../core/crdt/sums.ts';
 import type { ObjectKey } from '../../core/ids.ts';
 import { lastTimestamp, visible } from '../../core/reduction/reduction.ts';
-import { hasCrdtEntries } from '../../core/versions/encoded-version.ts';
+import { hasCrdtEntries, isTombstone } from '../../core/versions/encoded-version.ts';
 import { statsOf } from '../../core/versions/sibling-stats.ts';
 import type { CrdtType } from '../../core/versions/version.ts';
 import type { DataFolder } from '../../membership/joining/data-folder.ts';
@@ -75,7 +73,6 @@ export class CrdtOperations {
     const { container, causalClock, mayContinue } = before;
     const { key, ttlMs, context, sums: seen = NO_STATES } = write;
     const { type } = operation;
-    const { receiptMs } = this.deps;
     const nowMs = Math.floor(this.deps.nowMs());
     if (seen.length > 0) this.checkRemovable(write, container, removedBy(operation, seen));
     const affected = affectedBy(container.siblings, operation, nowMs);
@@ -90,24 +87,20 @@ export class CrdtOperations {
       sums: seen,
       expiresMs: ttlMs === undefined ? undefined : expiryTimeMs(timestamp, nowMs, ttlMs),
       continues: (earlier) => mayContinue(causalClock, dot, earlier),
-      receipt: this.newReceipt(write, expiryTimeMs(timestamp, nowMs, receiptMs)),
+      receipt: this.newReceipt(write, timestamp, nowMs),
     });
     const dots = added.length === 0 ? [dot] : added.map((sibling) => sibling.dot);
     const replaced = siblingsIn(container.siblings, covered);
     const isCoverable = (one: Sibling): boolean => !outlivesValue(one) && !hasDot(unseen, one.dot);
-    const { siblings, context: storedContext } = replaceCovered(container, causalClock, covered, added);
-    const orphans = orphanedExpiries(siblings);
-    const withoutOrphans = (all: Siblings): Siblings =>
-      orphans.length === 0 ? all : all.filter((one) => !orphans.includes(one));
     return {
-      stored: { siblings: withoutOrphans(siblings), context: storedContext },
+      stored: replaceCovered(container, causalClock, covered, added),
       // The context of a blind operation was read by a node. Its client has not seen it, so must not get it back.
       covered: context === undefined || write.isBlind ? coverable(covered, replaced) : context,
       dots,
       visibleDots: added.length === 0 ? dots : added.filter(isCoverable).map((sibling) => sibling.dot),
       sums: write.isBlind && seen.length > 0 ? withoutStates(sums, seen) : sums,
       timestamp,
-      delta: { siblings: withoutOrphans(added), context: addDots(covered, [...dots, ...dotsOfSiblings(orphans)]) },
+      delta: { siblings: added, context: addDots(covered, dots) },
     };
   }
 
@@ -124,15 +117,34 @@ export class CrdtOperations {
     return timestamp;
   }
 
-  private newReceipt(write: ClientWrite, neededUntilMs: number): NewReceipt | undefined {
+  private newReceipt(write: ClientWrite, timestamp: Timestamp, nowMs: number): NewReceipt | undefined {
+    const { receiptMs, folder } = this.deps;
     if (write.idempotencyKey === undefined) return undefined;
-    const expiresMs = Math.ceil(neededUntilMs / RECEIPT_EXPIRY_STEP_MS) * RECEIPT_EXPIRY_STEP_MS;
-    const mayRecordAttempt = this.deps.folder?.hasLatestFormat === true;
+    const neededUntilMs = expiryTimeMs(timestamp, nowMs, receiptMs);
+    const standing = write.isUnchecked ? 'unchecked' : 'checked';
     return {
       fingerprint: this.fingerprint(write.idempotencyKey),
       digest: this.digest(write),
-      expiresMs,
-      mayRecordAttempt,
+      expiresMs: Math.ceil(neededUntilMs / RECEIPT_EXPIRY_STEP_MS) * RECEIPT_EXPIRY_STEP_MS,
+      standing: folder?.hasLatestFormat ? standing : undefined,
+    };
+  }
+
+  /** Adds to an unchecked delete of a CRDT the receipt that says so (rule attempts-end-together). */
+  withUncheckedReceipt(deleted: NewWrite, write: ClientWrite, { container, causalClock }: KeyBefore): NewWrite {
+    const { stored, dots, timestamp } = deleted;
+    const [dot] = dots;
+    if (!write.isUnchecked || dot === undefined || !hasCrdtEntries(container.siblings)) return deleted;
+    const nowMs = Math.floor(this.deps.nowMs());
+    const receipt = this.newReceipt(write, timestamp, nowMs);
+    if (receipt?.standing === undefined) return deleted;
+    const receipted = { dot, dots: dots.length, timestamp, nowMs, receipt };
+    const { version, replaced } = pageWith(receiptPagesIn(stored.siblings), receipted, [UNCHECKED_FIELDS]);
+    const page = { dot: { ...dot, counter: dot.counter + dots.length }, version };
+    return {
+      ...deleted,
+      stored: replaceCovered(stored, causalClock, dotSetOf(replaced), [page]),
+      dots: [...dots, page.dot],
     };
   }
 
@@ -190,7 +202,8 @@ export class CrdtOperations {
 
   /** Errors: wrong-type. */
   private checkType(key: ObjectKey, container: Container, type: CrdtType): void {
-    if (hasPermanentEntry(container.siblings, type)) return;
+    // Finding the visible entries is costly, and needless if the key has no other type.
+    if (typesIn(container.siblings.filter(({ version }) => !isTombstone(version))).every((one) => one === type)) return;
     const types = this.typesIn(key, container);
     if (types.length > 0 && !types.includes(type)) throw wrongType(types, type);
   }

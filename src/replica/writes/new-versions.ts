@@ -73,7 +73,8 @@ export class NewVersions {
     const { stored, covered } = coordinateWrite(container, causalClock, dot, version, context);
     const written = { stored, covered, dots: [dot], visibleDots: [dot], sums: NO_STATES, timestamp };
     if (change.kind === 'put') return written;
-    return this.operations.withRemovedSums(written, write, { container, causalClock, mayContinue });
+    const before = { container, causalClock, mayContinue };
+    return this.operations.withUncheckedReceipt(this.operations.withRemovedSums(written, write, before), write, before);
   }
 
   /** `covered` has the dots of the siblings that it replaces. Undefined for a delete that needs no tombstone. */

@@ -1,7 +1,10 @@
 /** A client gives up on the first attempt of a write, retries it at another node, and goes on. That attempt appears later. */
 import { describe, expect, it } from 'vitest';
 import type { WriteRequest } from '../../../src/coordinator/api.ts';
+import { ByteWriter } from '../../../src/core/bytes.ts';
 import { decodeContainer } from '../../../src/core/causality/container.ts';
+import { timestampAt } from '../../../src/core/causality/timestamp.ts';
+import { decodeEntries } from '../../../src/core/crdt/entries.ts';
 import type { Step } from '../../../src/core/crdt/operation.ts';
 import { type NodeId, objectKey, partition } from '../../../src/core/ids.ts';
 import { type CrdtType, headWithReceipts } from '../../../src/core/versions/version.ts';
@@ -178,6 +181,30 @@ describe('an operation that has read for its receipt', () => {
     expect(JSON.parse((await read())[0] ?? '').name).toBe('Bob');
   });
 
+  it('takes no timestamp from a node that only forwards it, and whose hybrid clock is ahead', async () => {
+    const { cluster, outsider, write, firstAttempt, read } = await start(5);
+    const ahead = timestampAt(cluster.clock.wallMs() + HOUR_MS);
+    cluster.store(outsider).applyMeta([{ key: 'last-stamp', value: new ByteWriter().varint(ahead).copy() }]);
+    await cluster.stop(outsider);
+    await cluster.start([outsider]);
+    await cluster.pass(3000);
+    await write(outsider, firstAttempt(operation('set', add('a'), { ttlMs: 2000 })));
+    await cluster.pass(5000);
+    expect(await read()).toEqual([]);
+  });
+
+  it('is still raised while a member runs the previous release, whose summaries may omit timestamps', async () => {
+    const started = await start(3, true);
+    const { cluster, stalled, write, firstAttempt } = started;
+    const deliver = holdReplies(started);
+    const slow = cluster.node(stalled).api.keys.write(firstAttempt(operation('map', assign('name', 'Ada'))));
+    await cluster.pass(5);
+    await write(stalled, operation('map', assign('name', 'Bob'), { w: 1, r: 1 }));
+    deliver();
+    await cluster.settle(slow);
+    expect(await started.read()).toEqual(['{"name":"Ada"}']);
+  });
+
   it('follows an assignment that only a fallback with a clock ahead has shown it', async () => {
     const { cluster, stalled, other, third, outsider, write, firstAttempt, read } = await start(5);
     for (const id of [other, third]) await cluster.stop(id);
@@ -314,6 +341,47 @@ describe('a duplicate entry', () => {
     for (const retry of retries.reverse()) await write(other, retry);
     await heal();
     expect(await read()).toEqual(['["tea"]']);
+  });
+
+  it.each([
+    ['removal', 5, operation('map', removal(undefined, 'name'))],
+    ['removal', 3, operation('map', removal(undefined, 'name'), { w: 1 })],
+    ['delete', 5, remove('k')],
+  ])('stays if the late attempt of a %s takes its twin without a majority (%i nodes)', async (_, nodes, request) => {
+    const { cluster, stalled, other, outsider, write, firstAttempt, heal, read } = await start(nodes);
+    await write(other, operation('map', assign('age', 36), { w: 'all' }));
+    const minority = [stalled, outsider];
+    cluster.loses = (from, to) => minority.includes(from) !== minority.includes(to);
+    await cluster.pass(3000);
+    const late = firstAttempt(request);
+    await write(other, { ...late, ageMs: 500 });
+    const first = firstAttempt(operation('map', assign('name', 'Ada'), { w: 1 }));
+    await write(stalled, first);
+    await write(other, { ...first, ageMs: 500, w: 2 });
+    await write(stalled, late);
+    await heal();
+    const name = async () => JSON.parse((await read())[0] ?? '{}').name;
+    expect(await name()).toBe('Ada');
+    await cluster.pass(RECEIPTS_GONE_MS);
+    expect(await name()).toBe('Ada');
+  });
+
+  it('is deleted although its operation has also incremented a counter twice', async () => {
+    const { cluster, third, call, retryElsewhere, heal, siblingsAt } = await start();
+    await retryElsewhere(operation('map', [add('tea', 'items'), increment(1, 'visits')]));
+    await call(operation('map', removal('tea', 'items')));
+    await heal();
+    await cluster.pass(RECEIPTS_GONE_MS);
+    expect(decodeEntries(siblingsAt(third)).entries.filter(({ entry }) => entry.kind === 'member')).toEqual([]);
+  });
+
+  it('does not let its key take a second type', async () => {
+    const { call, retryElsewhere, heal } = await start();
+    await retryElsewhere(operation('set', add('tea')));
+    await call(remove('k'));
+    await heal();
+    await call(put('k', 'plain', { w: 'all' }));
+    expect((await errorOf(call(operation('set', add('milk'))))).code).toBe('wrong-type');
   });
 
   it('stays while a member runs the previous release, which would show it', async () => {

@@ -230,6 +230,8 @@ describe('the late copy of a forwarded operation (hedge-same-write)', () => {
 });
 
 describe('an increment', () => {
+  const PLAIN_FIRST = { ageMs: 0, ttlMs: undefined };
+
   async function requestsOfIncrement({ cluster, stale, write }: Started, more: Partial<WriteRequest> = {}) {
     const methods: unknown[] = [];
     cluster.loses = (from, _, message) => {
@@ -241,8 +243,8 @@ describe('an increment', () => {
     return methods;
   }
 
-  it('with an Idempotency-Key takes one round trip if it is marked as the first attempt', async () => {
-    const methods = await requestsOfIncrement(await startCluster(3), { idempotencyKey: 'once', ageMs: 0 });
+  it('with an Idempotency-Key and without a ttl takes one round trip if it is marked as the first attempt', async () => {
+    const methods = await requestsOfIncrement(await startCluster(3), { idempotencyKey: 'once', ...PLAIN_FIRST });
     expect(methods).toEqual([METHOD.replicate, METHOD.replicate]);
   });
 
@@ -253,7 +255,7 @@ describe('an increment', () => {
     const methods: unknown[] = [];
     cluster.loses = (_, __, message) => methods.push(requestMethod(message)) < 0;
     const begin = (node: string) =>
-      cluster.node(node).api.keys.write(operation('counter', increment(1), { idempotencyKey: node, ageMs: 0 }));
+      cluster.node(node).api.keys.write(operation('counter', increment(1), { idempotencyKey: node, ...PLAIN_FIRST }));
     await cluster.settle(Promise.all([begin(outsider), begin(stale)]));
     expect(methods.filter((method) => method === METHOD.store || method === METHOD.summary)).toEqual([METHOD.store]);
   });
@@ -335,6 +337,18 @@ describe('a removal (removals-keep-expiry)', () => {
     cluster.loses = () => false;
     await write(third, operation('set', add('b'), { w: 'all' }));
     await write(other, operation('set', removal('b'), { ttlMs: undefined }));
+    await cluster.pass(4000);
+    expect(await read()).toEqual(['["a"]']);
+  });
+
+  it('keeps a removed expiry although it empties the set while the owner of another member is cut off', async () => {
+    const { cluster, stale, other, third, write, read } = await startCluster(3);
+    for (const owner of [other, third]) cluster.cut(stale, owner);
+    await write(stale, operation('set', add('a'), { ttlMs: 1000, w: 1 }));
+    await cluster.pass(10);
+    await write(other, operation('set', add('b'), { ttlMs: undefined }));
+    await write(other, operation('set', removal('b'), { ttlMs: undefined }));
+    for (const owner of [other, third]) cluster.mend(stale, owner);
     await cluster.pass(4000);
     expect(await read()).toEqual(['["a"]']);
   });

@@ -42,7 +42,7 @@ export async function awaitDeletedDuplicates(simulation: Simulation, keys: reado
   const findHidden = () =>
     keys.flatMap((key) =>
       ownedContainers(simulation, key)
-        .filter(({ stored }) => hiddenEntries(decodeEntries(stored.siblings)).length > 0)
+        .filter(({ stored }) => hiddenEntries(decodeEntries(stored.siblings)).size > 0)
         .map(({ machine }) => ({ key, machine })),
     );
   simulation.tally.judged('receipts', keys.length);

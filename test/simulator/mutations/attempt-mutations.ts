@@ -40,8 +40,8 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an operation gets a new timestamp after it has waited for a majority in vain',
     file: 'coordinator/write/read-before-write.js',
-    find: 'hasMajority ? summary.timestamp : summary.latest + 1',
-    replace: 'summary.timestamp',
+    find: 'hasMajority ? summary.timestamp',
+    replace: 'true ? summary.timestamp',
     ...FINAL,
   },
   {
@@ -89,9 +89,17 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'receipts go before the entry that they hide',
     file: 'core/crdt/crdt-kind.js',
-    find: ' && !hiding?.has(sibling)',
-    replace: '',
+    find: 'deciding.has(sibling)',
+    replace: 'false',
     ...TWINS,
+  },
+  {
+    name: 'an entry is hidden although a late duplicate without a majority may have taken its twin',
+    rule: 'attempts-end-together',
+    file: 'replica/writes/crdt-operations.js',
+    find: "write.isUnchecked ? 'unchecked' : 'checked'",
+    replace: "'checked'",
+    test: ABANDONED,
   },
   {
     name: 'no owner deletes a hidden entry',

@@ -72,8 +72,8 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
     name: 'a removal forgets what its coordinator has not seen yet',
     rule: 'crdt-counts-once',
     file: 'core/crdt/apply-operation.js',
-    find: 'if (seen.length > 0)',
-    replace: 'if (false)',
+    find: 'if (seen.length === 0)',
+    replace: 'if (true)',
     checkers: ['data types'],
     seedsMax: 1,
     scenario: UNSEEN,
@@ -142,9 +142,9 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
     name: 'an outage keeps only the receipts of increments from around its beginning',
     rule: 'drop-on-proof',
     file: 'core/crdt/crdt-kind.js',
-    find: 'isStable(timestampAt(expiredMs)) && !hiding?.has(sibling)',
-    replace: `isStable(timestampAt(expiredMs)) || expiredPages(decoded, nowMs).some((first) =>
-      !isStable(timestampAt(first.expiredMs)) && expiredMs - first.expiredMs > 2 * (first.expiredMs - timestampMs(first.timestamp)))`,
+    find: 'dropOrWait(sibling, expiresMs, isStable(timestampAt(expiresMs)))',
+    replace: `dropOrWait(sibling, expiresMs, isStable(timestampAt(expiresMs)) || pages.some((first) =>
+      !isStable(timestampAt(first.expiresMs)) && expiresMs - first.expiresMs > 2 * (first.expiresMs - timestampMs(first.timestamp))))`,
     checkers: ['data types'],
     features: ['crdts', 'long-faults', 'short-lifetimes'],
     seedsMax: 200,
