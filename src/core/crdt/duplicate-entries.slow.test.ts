@@ -65,6 +65,18 @@ describe('an entry whose twin is gone', () => {
     expect(owners.merged()).toEqual({ items: ['milk'] });
   });
 
+  it('is shown if two operations each remove it and add it again, and their retries cross', () => {
+    const owners = new Owners();
+    for (const [at, name] of [
+      [0, 1],
+      [0, 2],
+      [1, 2],
+      [1, 1],
+    ] as const)
+      owners.operate(at, [...NO_TEA, ...TEA], keyed(name));
+    expect(owners.merged()).toEqual({ items: ['tea'] });
+  });
+
   it('does not hide a later addition', () => {
     const owners = afterRemoval();
     owners.operate(2, TEA, keyed(2));

@@ -9,6 +9,7 @@ import type { Step } from '../../../src/core/crdt/operation.ts';
 import { type NodeId, objectKey, partition } from '../../../src/core/ids.ts';
 import { type CrdtType, headWithReceipts } from '../../../src/core/versions/version.ts';
 import { PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../../../src/rpc/protocol.ts';
+import { backupOf, restoreFolders } from '../../support/backups.ts';
 import { add, assign, increment, remove as removal } from '../../support/crdts.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
@@ -163,19 +164,23 @@ describe('an operation that has read for its receipt', () => {
     expect(await read()).toEqual(['11']);
   });
 
+  /** The node's hybrid clock has followed a time that was ahead, too far for the others to follow it. */
+  async function setHybridClockAhead(cluster: InProcessCluster, node: NodeId) {
+    const ahead = timestampAt(cluster.clock.wallMs() + HOUR_MS);
+    cluster.store(node).applyMeta([{ key: 'last-stamp', value: new ByteWriter().varint(ahead).copy() }]);
+    await cluster.stop(node);
+    await cluster.start([node]);
+    await cluster.pass(3000);
+  }
+
   it.each([0, 100])('follows an assignment from a clock that is ahead, beside %i other entries', async (count) => {
-    const { cluster, stalled, other, third, write, firstAttempt, withholdWrites, heal, read } = await start();
+    const { cluster, stalled, third, write, firstAttempt, withholdWrites, heal, read } = await start();
+    await setHybridClockAhead(cluster, third);
     const fields = Array.from({ length: count }, (_, i) => assign(`f${i}`, i));
     withholdWrites();
-    // Most clocks are ahead for a moment, so their nodes trust them.
-    for (const id of [other, third]) cluster.wallAheadMs.set(id, 60_000);
-    await cluster.pass(1000);
-    await write(other, operation('map', [...fields, assign('name', 'Ada')]));
-    await cluster.stop(other);
-    await cluster.stop(third);
-    cluster.wallAheadMs.clear();
-    await cluster.start([other, third]);
-    cluster.loses = () => false;
+    await write(third, operation('map', [...fields, assign('name', 'Ada')]));
+    cluster.cut(stalled, third);
+    cluster.loses = (_, to, message) => to === stalled && COPYING.includes(requestMethod(message));
     await write(stalled, firstAttempt(operation('map', assign('name', 'Bob'))));
     await heal();
     expect(JSON.parse((await read())[0] ?? '').name).toBe('Bob');
@@ -183,11 +188,7 @@ describe('an operation that has read for its receipt', () => {
 
   it('takes no timestamp from a node that only forwards it, and whose hybrid clock is ahead', async () => {
     const { cluster, outsider, write, firstAttempt, read } = await start(5);
-    const ahead = timestampAt(cluster.clock.wallMs() + HOUR_MS);
-    cluster.store(outsider).applyMeta([{ key: 'last-stamp', value: new ByteWriter().varint(ahead).copy() }]);
-    await cluster.stop(outsider);
-    await cluster.start([outsider]);
-    await cluster.pass(3000);
+    await setHybridClockAhead(cluster, outsider);
     await write(outsider, firstAttempt(operation('set', add('a'), { ttlMs: 2000 })));
     await cluster.pass(5000);
     expect(await read()).toEqual([]);
@@ -207,12 +208,12 @@ describe('an operation that has read for its receipt', () => {
 
   it('follows an assignment that only a fallback with a clock ahead has shown it', async () => {
     const { cluster, stalled, other, third, outsider, write, firstAttempt, read } = await start(5);
+    await setHybridClockAhead(cluster, outsider);
     for (const id of [other, third]) await cluster.stop(id);
     await cluster.pass(2000);
     await cluster.stop(stalled);
     await cluster.pass(2000);
     const [last = ''] = cluster.ids.filter((id) => ![stalled, other, third, outsider].includes(id));
-    cluster.wallAheadMs.set(outsider, 300);
     cluster.loses = (_, __, message) => requestMethod(message) === METHOD.hint;
     await write(outsider, firstAttempt(operation('map', assign('name', 'Ada'), { w: 1 })));
     cluster.loses = () => false;
@@ -449,5 +450,48 @@ describe('the receipts of retries', () => {
 
   it('have no mark while a member runs the previous release', async () => {
     expect((await afterRetries(true)).receipts()).toEqual([1 + 8]);
+  });
+});
+
+describe.each([
+  ['an addition', operation('set', add('tea')), [operation('set', removal('tea'))]],
+  ['a put', put('k', 'first'), [...Array.from({ length: 12 }, () => put('k', 'later')), remove('k')]],
+])('on five nodes, the first attempt of %s stays without effect', (_, first, later) => {
+  async function afterLaterWrites() {
+    const started = await start(5);
+    await started.retryElsewhere(first);
+    for (const request of later) await started.call(request);
+    return started;
+  }
+
+  it('if the cluster is restored from backups that were taken while its owner was cut off', async () => {
+    const { cluster, heal, read } = await afterLaterWrites();
+    const backups = await Promise.all(cluster.ids.map((id) => backupOf(cluster, id)));
+    for (const id of cluster.ids) await cluster.crash(id);
+    await restoreFolders(cluster, backups);
+    await Promise.all(cluster.ids.map((id) => cluster.launch(id)));
+    await heal();
+    expect(await read()).toEqual([]);
+  });
+
+  it('if the disks are full when it arrives', async () => {
+    const { cluster, heal, read } = await afterLaterWrites();
+    for (const freeBytes of [8e6, 1e12]) {
+      for (const id of cluster.ids) cluster.disk(id).freeBytes = freeBytes;
+      await cluster.pass(2100);
+      await heal();
+    }
+    expect(await read()).toEqual([]);
+  });
+
+  it('if its owner restarts, and returns while two nodes are down', async () => {
+    const { cluster, stalled, third, outsider, readAt, heal, read } = await afterLaterWrites();
+    for (const id of [stalled, third, outsider]) await cluster.crash(id);
+    await cluster.launch(stalled);
+    await heal();
+    expect(valuesOf(await readAt(stalled, 2))).toEqual([]);
+    await cluster.start([third, outsider]);
+    await cluster.pass(6000);
+    expect(await read()).toEqual([]);
   });
 });
