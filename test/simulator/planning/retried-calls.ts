@@ -15,8 +15,11 @@ const LARGE_MEMBERS = 70;
 const LONG_TTL_MS = 600_000;
 
 export interface Stall {
-  /** `stored`: the node is cut off as it stores an attempt. Otherwise attempts wait, and begin when the stall ends. */
-  readonly kind: 'stored' | 'paused' | 'held' | 'held and cut off';
+  /**
+   * `stored`: the node is cut off as it stores an attempt. `slow`: some of its links are slow in one direction, so it
+   * misses writes, or gets the replies to its reads late. Otherwise attempts wait, and begin when the stall ends.
+   */
+  readonly kind: 'stored' | 'slow' | 'paused' | 'held' | 'held and cut off';
   readonly node: number;
   readonly atMs: number;
   readonly forMs: number;
@@ -28,6 +31,8 @@ export interface Habits {
   readonly sloppy: number;
   readonly unnamed: number;
   readonly ageless: number;
+  /** Of the keys. */
+  readonly large: number;
 }
 
 /** What the calls for one key have in common. */
@@ -71,15 +76,16 @@ export class CallDrawer {
       homes: [0, 1, 2].map(() => this.otherNode(stall)),
     };
     const mix = { removals: dice.pick([0, 0.3, 0.5]), expiries: dice.pick([0, 0, 0.2, 0.5]) };
-    if (subject.type !== 'counter' && dice.chance(0.2)) this.fill(subject);
+    if (subject.type !== 'counter' && dice.chance(this.habits.large)) this.fill(subject);
     for (let count = dice.whole(0, 3); count > 0; count--)
       this.add(subject, atMs - dice.whole(30, PRELUDE_MS - 50), {
         removals: mix.removals / 2,
         expiries: mix.expiries / 3,
       });
-    const theme = dice.pick(['undo', 'lift', 'any'] as const);
+    const theme = dice.pick(['undo', 'lift', 'any', stall.kind === 'slow' ? 'roam' : 'any'] as const);
     if (theme === 'undo') this.undo(subject, this.abandon(subject, 0, { ...mix, removals: 0 }));
     else if (theme === 'lift') this.lift(subject);
+    else if (theme === 'roam') this.roam(subject, mix);
     else this.abandon(subject, 0, mix);
     for (let client = 1; client < subject.clients; client++)
       if (dice.chance(theme === 'any' ? 0.7 : 0.2))
@@ -124,6 +130,17 @@ export class CallDrawer {
     const { client, atMs } = this.abandon(subject, 0, PLAIN, { ttlMs });
     this.add(subject, atMs + 1, PLAIN, { client, ...(dice.chance(0.3) && { ttlMs: LONG_TTL_MS }) });
     if (dice.chance(0.7)) this.add(subject, atMs + ttlMs + dice.whole(0, 150), PLAIN, { client });
+  }
+
+  /** The client turns to the stalled node and to others by turns, so each call must follow what its node has missed. */
+  private roam(subject: Subject, { expiries }: Mix): void {
+    const { dice } = this;
+    const { stall } = subject;
+    for (let count = 0; count < 4; count++) {
+      const nodes = [count % 2 === 0 ? this.otherNode(stall) : stall.node, this.otherNode(stall)];
+      const context = count > 0 && dice.chance(0.5) ? ({ context: 'earlier' } as const) : {};
+      this.add(subject, stall.atMs + count, { removals: 0, expiries: 2 * expiries }, { client: 0, nodes, ...context });
+    }
   }
 
   private abandon(subject: Subject, client: number, mix: Mix, given: Partial<RetriedOperation> = {}): RetriedOperation {

@@ -6,13 +6,15 @@
 import { Dice, mix } from '../world/chance.ts';
 import { CALM } from '../world/simulated-network.ts';
 import { drawAbandonedPuts } from './abandoned-puts.ts';
-import { linksOf } from './links.ts';
+import { type Links, linksOf } from './links.ts';
 import type { ClusterShape, Fault, Plan } from './plan.ts';
 import { AFTERMATH_MS, CallDrawer, PRELUDE_MS, type Stall } from './retried-calls.ts';
 
 /** Mixed into the seed. */
 const RETRIES = 480_017;
 const KEYS_OF_STALL = 6;
+/** Nodes adopt timestamps that are up to this far ahead. */
+const ADOPTED_MS = 1000;
 /** Longer than any call takes with its retries and its abandoned attempt. */
 const SHORT_IDEMPOTENCY_MS = 10_000;
 
@@ -22,7 +24,16 @@ export function drawRetryPlan(seed: number): Plan {
   const stalls: Stall[] = [];
   let healMs = 0;
   for (let count = dice.whole(1, 3); count > 0; count--) {
-    const kind = dice.pick(['stored', 'stored', 'stored', 'paused', 'held', 'held and cut off'] as const);
+    const kind = dice.pick([
+      'stored',
+      'stored',
+      'stored',
+      'slow',
+      'slow',
+      'paused',
+      'held',
+      'held and cut off',
+    ] as const);
     const forMs = dice.whole(250, kind === 'stored' ? 2500 : 1200);
     stalls.push({ kind, node: dice.whole(0, shape.nodes - 1), atMs: healMs + PRELUDE_MS, forMs });
     healMs += PRELUDE_MS + forMs + AFTERMATH_MS + dice.pick([0, 1500]);
@@ -32,10 +43,12 @@ export function drawRetryPlan(seed: number): Plan {
     sloppy: dice.pick([0, 0, 0.5, 1]),
     unnamed: dice.pick([0, 0, 0.2]),
     ageless: dice.pick([0, 0, 0.3]),
+    // A summary tells the timestamps of a large value in another way, which matters if a clock is far ahead.
+    large: shape.clocks.some(({ offsetMs }) => offsetMs > ADOPTED_MS) ? 0.6 : 0.15,
   };
   const calls = new CallDrawer(dice, shape, habits);
   for (const stall of stalls) for (let count = 0; count < KEYS_OF_STALL; count++) calls.drawKey(stall);
-  const faults = [...stalls.flatMap((stall) => faultsOf(stall, shape)), ...drawTroubles(dice, shape, healMs)];
+  const faults = [...stalls.flatMap((stall) => faultsOf(dice, stall, shape)), ...drawTroubles(dice, shape, healMs)];
   return {
     ...{ seed, shape, healMs, isDense: true, hasLastingLinks: true, operations: [] },
     retriedOperations: calls.drawn,
@@ -46,8 +59,7 @@ export function drawRetryPlan(seed: number): Plan {
 
 function drawShape(dice: Dice): ClusterShape {
   const nodes = dice.pick([3, 3, 3, 4, 5]);
-  // Nodes adopt timestamps that are up to 1 s ahead.
-  const offsetMs = dice.pick([0, 0, 0, 100, 600, 5000]);
+  const offsetMs = dice.pick([0, 0, 0, 100, 0.6 * ADOPTED_MS, 5 * ADOPTED_MS]);
   return {
     ...{ nodes, n: nodes === 5 && dice.chance(0.5) ? 5 : 3, zones: 1, partitions: dice.pick([1, 2]) },
     ...{ durability: 'flush', keys: 0, siblings: 32, valueBytes: 16_384 },
@@ -58,8 +70,15 @@ function drawShape(dice: Dice): ClusterShape {
   };
 }
 
-function faultsOf({ kind, node, atMs, forMs }: Stall, { nodes }: ClusterShape): readonly Fault[] {
+function faultsOf(dice: Dice, { kind, node, atMs, forMs }: Stall, { nodes }: ClusterShape): readonly Fault[] {
   if (kind === 'paused') return [{ kind: 'pause', atMs: atMs - 1, node, forMs }];
+  if (kind === 'slow') {
+    const others = linksOf(node, nodes).flatMap(([from, to]) => (from === node ? to : []));
+    const links = others.flatMap((other) =>
+      dice.pick<Links>([[[other, node]], [[other, node]], [[node, other]], [[node, other]], []]),
+    );
+    return [{ kind: 'lag', atMs: atMs - 1, links, delayMs: Math.min(forMs, dice.whole(100, 600)), forMs }];
+  }
   if (kind !== 'held and cut off') return [];
   return [{ kind: 'cut', atMs: atMs - 1, links: linksOf(node, nodes), forMs: forMs + 30, flapMs: 0 }];
 }

@@ -1,5 +1,6 @@
 import type { Step } from '../../../src/core/crdt/operation.ts';
-import type { ClusterShape, Plan } from '../planning/plan.ts';
+import type { Links } from '../planning/links.ts';
+import type { ClusterShape, Fault, Plan } from '../planning/plan.ts';
 import type { RetriedOperation } from '../workloads/retries/calls.ts';
 
 type Call = Pick<RetriedOperation, 'atMs' | 'nodes' | 'steps'> & Partial<RetriedOperation>;
@@ -8,7 +9,7 @@ type Call = Pick<RetriedOperation, 'atMs' | 'nodes' | 'steps'> & Partial<Retried
 const START_MS = 500;
 
 /** Calls for one map at three nodes. A call's index is its `id`. Times count from {@link START_MS}. */
-function retries(calls: readonly Call[], offsetsMs: readonly number[] = [0, 0, 0]): Plan {
+function retries(calls: readonly Call[], faults: readonly Fault[] = [], offsetsMs = [0, 0, 0]): Plan {
   const retriedOperations = calls.map(
     (call, id): RetriedOperation => ({
       ...{ id, client: 0, type: 'map', key: 0, kind: 'change', level: 'quorum', sloppy: true },
@@ -19,13 +20,21 @@ function retries(calls: readonly Call[], offsetsMs: readonly number[] = [0, 0, 0
     ...{ nodes: 3, n: 3, zones: 1, partitions: 1, durability: 'flush', keys: 0, siblings: 32, valueBytes: 16_384 },
     clocks: offsetsMs.map((offsetMs) => ({ rate: 1, offsetMs })),
   };
-  return { seed: 1, shape, healMs: START_MS + 2500, isDense: true, operations: [], retriedOperations, faults: [] };
+  return { seed: 1, shape, healMs: START_MS + 2500, isDense: true, operations: [], retriedOperations, faults };
 }
 
 const add = (member: string): Step => ({ kind: 'add', field: 'tags', member });
 const remove = (member: string): Step => ({ kind: 'remove', field: 'tags', member });
 const assign = (value: string): Step => ({ kind: 'assign', field: 'name', json: JSON.stringify(value) });
 const increment = (by: number): Step => ({ kind: 'increment', field: 'visits', by });
+
+const lag = (links: Links, atMs: number): Fault => ({
+  kind: 'lag',
+  atMs: START_MS + atMs,
+  links,
+  delayMs: 400,
+  forMs: 400,
+});
 
 /** The first attempt is stored at n1, which is then cut off. The retry goes to n2. */
 const ARRIVES_LATE = { nodes: [0, 1], cutsOffMs: 1500 } as const;
@@ -64,26 +73,45 @@ export const RETRY_SCENARIOS: ReadonlyMap<string, Plan> = new Map([
     ]),
   ],
   [
-    'an assignment follows one from a clock that is far ahead, in a large map',
+    'an owner that has missed an assignment from a clock that is far ahead assigns the field of a large map',
     retries(
       [
         { atMs: 0, nodes: [1], steps: Array.from({ length: 70 }, (_, at) => add(`p${at}`)) },
-        { atMs: 100, ...ARRIVES_LATE, steps: [add('tea')], client: 1 },
-        { atMs: 200, nodes: [1], steps: [assign('Ada')] },
-        { atMs: 1620, nodes: [0, 2], steps: [assign('Bob')], context: 'fresh' },
+        { atMs: 50, nodes: [2], kind: 'get', steps: [] },
+        { atMs: 100, nodes: [1], steps: [assign('Ada')] },
+        { atMs: 101, nodes: [0], steps: [assign('Bob')], context: 'earlier' },
       ],
+      [lag([[1, 0]], 99)],
       [0, 5000, 0],
     ),
   ],
   [
+    'a first attempt gets the reply to its read after its retry, and after a later assignment from a third owner',
+    retries(
+      [
+        { atMs: 100, nodes: [0, 1], steps: [assign('Ada')], ttlMs: 1000 },
+        { atMs: 101, nodes: [2], steps: [assign('Bob')] },
+      ],
+      [
+        lag(
+          [
+            [1, 0],
+            [0, 2],
+          ],
+          99,
+        ),
+      ],
+    ),
+  ],
+  [
     'a removal leaves nothing at an owner that has missed an earlier member, whose ttl was lifted',
-    {
-      ...retries([
+    retries(
+      [
         { atMs: 0, nodes: [0], steps: [add('milk')], ttlMs: 1500 },
         { atMs: 20, nodes: [2], steps: [add('tea')] },
         { atMs: 21, nodes: [2], steps: [remove('tea')] },
-      ]),
-      faults: [{ kind: 'lag', atMs: START_MS - 1, links: [[0, 2]], delayMs: 200, forMs: 200 }],
-    },
+      ],
+      [lag([[0, 2]], -1)],
+    ),
   ],
 ]);
