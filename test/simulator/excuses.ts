@@ -17,6 +17,8 @@ export const EXCUSES = {
   'a removed counter returned as 0': 'a removed counter can return as 0',
   'a late increment removed the expiry': 'can remove an expiry that was set after it',
   'the attempts replaced different entries': 'have replaced different earlier additions',
+  'the late attempt began a new value': 'The late attempt has begun a new set or map',
+  'the operation removed what its owner lacked': 'its owner had not yet received all writes that the removal had seen',
   'an attempt had no majority': 'restore a removed element, or set an earlier `ttl` again',
   'an element returned during an upgrade': 'lists the faults that remain until all nodes run this release',
   'the write was not acknowledged': 'A write that timed out may still have been applied',

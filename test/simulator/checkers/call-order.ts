@@ -1,18 +1,23 @@
 import { onlyRemoves } from '../../../src/core/crdt/operation.ts';
-import type { ClusterShape } from '../planning/plan.ts';
+import type { ClusterShape, Plan } from '../planning/plan.ts';
 import { NEVER } from '../workloads/race.ts';
 import type { Call, Read } from '../workloads/retries/calls.ts';
 
 /** Timestamps count whole milliseconds. */
 const RESOLUTION_MS = 2;
+/** After a restart, a node's timestamps continue from those that it had reserved, which are this far ahead. */
+const RESERVED_MS = 250;
 
 /** What follows for the order of calls from the times at which clients have sent them and got their responses. */
 export class CallOrder {
-  /** The most that two clocks differ. */
+  /** The most that the timestamps of two nodes differ at one moment. */
   readonly skewMs: number;
+  private readonly shape: ClusterShape;
 
-  constructor(private readonly shape: ClusterShape) {
-    this.skewMs = RESOLUTION_MS + Math.max(...shape.clocks.map(({ offsetMs }) => offsetMs));
+  constructor({ shape, faults }: Plan) {
+    const restarts = faults.filter(({ kind }) => kind === 'crash').length;
+    this.skewMs = RESOLUTION_MS + restarts * RESERVED_MS + Math.max(...shape.clocks.map(({ offsetMs }) => offsetMs));
+    this.shape = shape;
   }
 
   /** Whether each attempt needs a majority of the owners. */

@@ -38,7 +38,7 @@ class RetryChecker {
     private readonly key: ObjectKey,
     private readonly history: KeyHistory,
   ) {
-    this.order = new CallOrder(simulation.plan.shape);
+    this.order = new CallOrder(simulation.plan);
     this.calls = history.calls;
     this.updates = history.calls.flatMap((call) =>
       call.operation.steps.flatMap((step) => (step.kind === 'remove' ? [] : { call, step })),
@@ -126,12 +126,11 @@ class RetryChecker {
     return !others.some((other) => !this.precedes(other, call) && this.mayHaveExpired(other, read));
   }
 
-  /** Whether the `ttl` of the call may have run out before the read, and before a later call has set another expiry. */
+  /** Whether the `ttl` of the call may have run out before the read, unless that must see a later call which came in time. */
   private mayHaveExpired(call: Call, read: Read): boolean {
     const { order } = this;
     const endMs = this.earliestEndMs(call) - order.skewMs;
-    const isInTime = (later: Call): boolean =>
-      (read.reach === 'all' ? later.acknowledgedMs : later.majorityAcknowledgedMs) < endMs;
+    const isInTime = (later: Call): boolean => order.isDue(later, { ...read, beganMs: Math.min(read.beganMs, endMs) });
     const isLifted = this.calls.some((later) => setsExpiry(later) && this.precedes(call, later) && isInTime(later));
     return endMs <= read.endedMs && !isLifted;
   }
@@ -164,13 +163,21 @@ class RetryChecker {
     const differs = ({ replaced }: Copy): boolean =>
       replaced.length > 0 && copies.some((other) => other.replaced.join() !== replaced.join());
     if (survivors.some(differs)) return 'the attempts replaced different entries';
-    return this.order.needsMajority(call) ? undefined : 'an attempt had no majority';
+    if (survivors.some(({ sinceMs }) => copies.some(({ timestampMs }) => sinceMs > timestampMs)))
+      return 'the late attempt began a new value';
+    if (copies.some(({ awaitsRemoved }) => awaitsRemoved)) return 'the operation removed what its owner lacked';
+    const isUnchecked = (other: Call): boolean =>
+      other.copies.length > 0 && !this.order.needsMajority(other) && !onlyIncrements(other);
+    return this.calls.some(isUnchecked) ? 'an attempt had no majority' : undefined;
   }
 
   private report(checker: string, what: string, excuse?: Excuse): void {
     this.simulation.violatedUnless(excuse, checker, `${this.key}: ${what}`);
   }
 }
+
+const onlyIncrements = ({ operation: { kind, steps } }: Call): boolean =>
+  kind === 'change' && steps.every((step) => step.kind === 'increment');
 
 function shows({ fields }: Read, step: Update['step']): boolean {
   const content = fields.get(step.field);

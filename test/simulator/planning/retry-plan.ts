@@ -3,6 +3,7 @@
  * It has a few *stalls* of one node each. Each stall has keys of its own, with a few calls before, in and after it.
  */
 
+import { SKEW_MS_MAX } from '../../../src/membership/failure-detection/peer-clocks.ts';
 import { Dice, mix } from '../world/chance.ts';
 import { CALM } from '../world/simulated-network.ts';
 import { drawAbandonedPuts } from './abandoned-puts.ts';
@@ -13,8 +14,6 @@ import { AFTERMATH_MS, CallDrawer, PRELUDE_MS, type Stall } from './retried-call
 /** Mixed into the seed. */
 const RETRIES = 480_017;
 const KEYS_OF_STALL = 6;
-/** Nodes adopt timestamps that are up to this far ahead. */
-const ADOPTED_MS = 1000;
 /** Longer than any call takes with its retries and its abandoned attempt. */
 const SHORT_IDEMPOTENCY_MS = 10_000;
 
@@ -43,8 +42,8 @@ export function drawRetryPlan(seed: number): Plan {
     sloppy: dice.pick([0, 0, 0.5, 1]),
     unnamed: dice.pick([0, 0, 0.2]),
     ageless: dice.pick([0, 0, 0.3]),
-    // A summary tells the timestamps of a large value in another way, which matters if a clock is far ahead.
-    large: shape.clocks.some(({ offsetMs }) => offsetMs > ADOPTED_MS) ? 0.6 : 0.15,
+    // A summary tells the timestamps of a large value in another way, which matters if the clocks differ.
+    large: shape.clocks.some(({ offsetMs }) => offsetMs > SKEW_MS_MAX) ? 0.5 : 0.15,
   };
   const calls = new CallDrawer(dice, shape, habits);
   for (const stall of stalls) for (let count = 0; count < KEYS_OF_STALL; count++) calls.drawKey(stall);
@@ -59,15 +58,22 @@ export function drawRetryPlan(seed: number): Plan {
 
 function drawShape(dice: Dice): ClusterShape {
   const nodes = dice.pick([3, 3, 3, 4, 5]);
-  const offsetMs = dice.pick([0, 0, 0, 100, 0.6 * ADOPTED_MS, 5 * ADOPTED_MS]);
   return {
     ...{ nodes, n: nodes === 5 && dice.chance(0.5) ? 5 : 3, zones: 1, partitions: dice.pick([1, 2]) },
     ...{ durability: 'flush', keys: 0, siblings: 32, valueBytes: 16_384 },
-    clocks: Array.from({ length: nodes }, () => ({ rate: 1, offsetMs: dice.pick([0, dice.whole(0, offsetMs)]) })),
+    clocks: drawOffsets(dice, nodes).map((offsetMs) => ({ rate: 1, offsetMs })),
     ...(dice.chance(0.5) && { fullReplyBytes: 0 }),
     ...(dice.chance(0.1) && { upgraded: 1 }),
     ...(dice.chance(0.15) && { idempotencyMs: SHORT_IDEMPOTENCY_MS }),
   };
+}
+
+function drawOffsets(dice: Dice, nodes: number): readonly number[] {
+  // A node follows the median if its own clock is far from that. Only clocks on both sides of it stay far apart.
+  const [isSpread, first] = [dice.chance(0.15), dice.whole(0, 2)];
+  if (isSpread) return Array.from({ length: nodes }, (_, node) => 0.9 * SKEW_MS_MAX * ((first + node) % 3));
+  const mostMs = dice.pick([0, 0, 0, 0, 100, 600, 5000]);
+  return Array.from({ length: nodes }, () => dice.pick([0, dice.whole(0, mostMs)]));
 }
 
 function faultsOf(dice: Dice, { kind, node, atMs, forMs }: Stall, { nodes }: ClusterShape): readonly Fault[] {

@@ -1,5 +1,5 @@
 import type { Step } from '../../../src/core/crdt/operation.ts';
-import type { Links } from '../planning/links.ts';
+import { type Links, linksOf } from '../planning/links.ts';
 import type { ClusterShape, Fault, Plan } from '../planning/plan.ts';
 import type { RetriedOperation } from '../workloads/retries/calls.ts';
 
@@ -73,7 +73,7 @@ export const RETRY_SCENARIOS: ReadonlyMap<string, Plan> = new Map([
     ]),
   ],
   [
-    'an owner that has missed an assignment from a clock that is far ahead assigns the field of a large map',
+    'an owner that has missed an assignment from a clock that is ahead assigns the field of a large map',
     retries(
       [
         { atMs: 0, nodes: [1], steps: Array.from({ length: 70 }, (_, at) => add(`p${at}`)) },
@@ -82,25 +82,7 @@ export const RETRY_SCENARIOS: ReadonlyMap<string, Plan> = new Map([
         { atMs: 101, nodes: [0], steps: [assign('Bob')], context: 'earlier' },
       ],
       [lag([[1, 0]], 99)],
-      [0, 5000, 0],
-    ),
-  ],
-  [
-    'a first attempt gets the reply to its read after its retry, and after a later assignment from a third owner',
-    retries(
-      [
-        { atMs: 100, nodes: [0, 1], steps: [assign('Ada')], ttlMs: 1000 },
-        { atMs: 101, nodes: [2], steps: [assign('Bob')] },
-      ],
-      [
-        lag(
-          [
-            [1, 0],
-            [0, 2],
-          ],
-          99,
-        ),
-      ],
+      [0, 900, 450],
     ),
   ],
   [
@@ -112,6 +94,17 @@ export const RETRY_SCENARIOS: ReadonlyMap<string, Plan> = new Map([
         { atMs: 21, nodes: [2], steps: [remove('tea')] },
       ],
       [lag([[0, 2]], -1)],
+    ),
+  ],
+  [
+    'a removal leaves nothing at a cut-off owner, after it has lifted the ttl of a member at another one',
+    retries(
+      [
+        { atMs: 2000, nodes: [0], steps: [add('milk')], level: 'one', ttlMs: 600 },
+        { atMs: 2100, nodes: [2], steps: [add('tea')], level: 'one' },
+        { atMs: 2200, nodes: [2], steps: [remove('tea')], level: 'one' },
+      ],
+      [{ kind: 'cut', atMs: START_MS, links: linksOf(2, 3), forMs: 2400, flapMs: 0 }],
     ),
   ],
 ]);

@@ -1,5 +1,9 @@
 /** The calls of clients that abandon attempts and retry them: what a plan says, and what a run records. */
 
+import { formatDot } from '../../../../src/core/causality/dot.ts';
+import type { Sibling } from '../../../../src/core/causality/sibling-list.ts';
+import { timestampMs } from '../../../../src/core/causality/timestamp.ts';
+import { decodeEntries } from '../../../../src/core/crdt/entries.ts';
 import type { Step } from '../../../../src/core/crdt/operation.ts';
 import type { QuorumLevel } from '../../../../src/core/quorum/quorum-spec.ts';
 import type { CrdtType } from '../../../../src/core/versions/version.ts';
@@ -49,6 +53,11 @@ export interface Read {
 /** An attempt that a node has stored. */
 export interface Copy {
   readonly atMs: number;
+  /** Its timestamp, and the beginning of its value, by the clock of its node. */
+  readonly timestampMs: number;
+  readonly sinceMs: number;
+  /** It removes entries that its node has yet to receive. */
+  readonly awaitsRemoved: boolean;
   /** The dots of the members and registers that it has added, and of those that it has replaced. */
   readonly added: readonly string[];
   readonly replaced: readonly string[];
@@ -70,6 +79,24 @@ export interface KeyHistory {
   readonly calls: Call[];
   readonly reads: Read[];
 }
+
+export function copyOf(atMs: number, added: readonly Sibling[], replaced: readonly Sibling[]): Copy {
+  const { entries } = decodeEntries(added);
+  return {
+    atMs,
+    timestampMs: Math.min(...entries.map(({ timestamp }) => timestampMs(timestamp))),
+    sinceMs: Math.min(...entries.map(({ sinceMs }) => sinceMs)),
+    awaitsRemoved: entries.some(({ entry }) => entry.kind === 'removal' || entry.kind === 'removed sums'),
+    added: elementsIn(added),
+    replaced: elementsIn(replaced),
+  };
+}
+
+/** The dots of members and registers. */
+const elementsIn = (siblings: readonly Sibling[]): readonly string[] =>
+  decodeEntries(siblings).entries.flatMap(({ entry, sibling }) =>
+    entry.kind === 'member' || entry.kind === 'register' ? formatDot(sibling.dot) : [],
+  );
 
 export function describeCall({ operation, seen }: Call): string {
   const { id, kind, steps, ttlMs, level, sloppy, headers } = operation;

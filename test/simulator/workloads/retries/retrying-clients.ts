@@ -1,7 +1,6 @@
 import { StoreError } from '../../../../src/contracts/errors.ts';
 import type { GetResult, QuorumReport, WriteResult } from '../../../../src/coordinator/api.ts';
 import { formatDot, sameDot } from '../../../../src/core/causality/dot.ts';
-import type { Sibling } from '../../../../src/core/causality/sibling-list.ts';
 import { timestampMs } from '../../../../src/core/causality/timestamp.ts';
 import { type DecodedEntry, decodeEntries } from '../../../../src/core/crdt/entries.ts';
 import { bucketOf, keyOf, type ObjectKey, objectKey } from '../../../../src/core/ids.ts';
@@ -16,7 +15,7 @@ import { fieldsOf } from '../data-types.ts';
 import { NEVER } from '../race.ts';
 import { sendAlone } from '../sending.ts';
 import type { Workload } from '../workload.ts';
-import { type Call, describeCall, type KeyHistory, type Read, type RetriedOperation } from './calls.ts';
+import { type Call, copyOf, describeCall, type KeyHistory, type Read, type RetriedOperation } from './calls.ts';
 
 const BUCKET = 'retried';
 const TIMEOUT_MS = 2000;
@@ -71,7 +70,7 @@ export class RetryingClients implements Workload {
     });
     if (call === undefined) return;
     const gone = before.filter((sibling) => replaced.some((one) => sameDot(one, sibling.dot)));
-    call.copies.push({ atMs: simulation.world.nowMs, added: elementsIn(added), replaced: elementsIn(gone) });
+    call.copies.push(copyOf(simulation.world.nowMs, added, gone));
     const { cutsOffMs } = call.operation;
     if (call.copies.length > 1) simulation.tally.note('an operation was stored twice');
     else if (cutsOffMs !== undefined) this.cutOff(machine, cutsOffMs);
@@ -243,12 +242,6 @@ export class RetryingClients implements Workload {
     else this.simulation.violated('crash', `a request failed in a way that is no answer: ${textOf(error)}`);
   }
 }
-
-/** The dots of members and registers. */
-const elementsIn = (siblings: readonly Sibling[]): readonly string[] =>
-  decodeEntries(siblings).entries.flatMap(({ entry, sibling }) =>
-    entry.kind === 'member' || entry.kind === 'register' ? formatDot(sibling.dot) : [],
-  );
 
 const addressOf = ({ type, key }: RetriedOperation): ObjectKey => objectKey(BUCKET, `${type}${key}`);
 const turnOf = ({ client, key }: RetriedOperation): string => `${client} ${key}`;
