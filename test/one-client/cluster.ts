@@ -30,6 +30,9 @@ export interface Connection {
 /** A client waits a little longer than the default `timeout` of a request. */
 export const PATIENCE_MS = 2500;
 
+/** Of each key. */
+export const OWNERS = 3;
+
 const EXACT_CLOCK = { offsetMs: 0, rate: 1 };
 const ignore = (): void => {};
 
@@ -47,7 +50,7 @@ export class Cluster {
     const world = new World(seed);
     const network = new SimulatedNetwork(world, { message: ignore }, true);
     const { valueBytes } = DEFAULT_HTTP_LIMITS;
-    const shape = { nodes, zones: nodes, n: 3, partitions: 8, keys: 0, siblings: 32, valueBytes };
+    const shape = { nodes, zones: nodes, n: OWNERS, partitions: 8, keys: 0, siblings: 32, valueBytes };
     const config = configOf({ ...shape, durability: 'flush', clocks: [] });
     this.world = world;
     this.network = network;

@@ -1,5 +1,6 @@
 import type { Machine } from '../simulator/world/machine.ts';
 import { type Client, isLinearizable, type Key, type Route } from './client.ts';
+import { PATIENCE_MS } from './cluster.ts';
 import { type Attempt, hullOf, type Item, NEVER } from './reference.ts';
 import type { WriteRequest } from './requests.ts';
 
@@ -40,6 +41,15 @@ export class NodeClientCalls {
     const isRemoval = write.method === 'POST' && write.body?.includes('"remove"');
     const isObserved = isRemoval && !this.observed?.added.some(write.removes);
     await this.send(isObserved ? this.withContext(write) : write, first);
+  }
+
+  /** An abandoned attempt that has reached no majority may count as a new write, but an increment counts once. */
+  allowRepetition({ removes, adds, ttl }: WriteRequest): void {
+    const { nowMs } = this.client;
+    const once = adds.map((item) => (typeof item.value === 'number' ? { ...item, value: 0 } : item));
+    const expiry = ttl === 'keep' ? undefined : { ...NEVER, fromMs: nowMs - PATIENCE_MS };
+    const period = { sentMs: nowMs - PATIENCE_MS, doneMs: nowMs };
+    this.key.reference.apply({ removes, adds: once }, { outcome: 'unknown', expiry, period });
   }
 
   private withContext(write: WriteRequest): WriteRequest {

@@ -80,6 +80,10 @@ export class Reference {
   private recent: Write[] = [];
   /** The items on which they have converged. */
   private converged: readonly Item[] = [];
+  /** The members and fields that an abandoned attempt may have stored a second time. */
+  private readonly duplicates: Item[] = [];
+  /** Whether a write may have read no majority. For the rest of a run, the key then hides no duplicate. */
+  private hasUncheckedWrite = false;
 
   /**
    * Applies a write whose retry was exact, and has followed its earlier attempts directly. The write takes effect once,
@@ -89,12 +93,18 @@ export class Reference {
     const { expiry = NEVER, period } = attempt;
     const mayReturn = write.adds.flatMap((item) => {
       if (typeof item.value === 'number') return [{ ...item, value: 0 }];
-      return leftovers.hasElements && this.mayDiffer(write, item) ? [item] : [];
+      if (!leftovers.hasElements) return [];
+      this.duplicates.push(item);
+      return this.hasUncheckedWrite || this.mayDiffer(write, item) ? [item] : [];
     });
     this.apply(write, attempt);
-    const doubt = { write: undefined, stored: STORED.perhaps, removed: 'perhaps', expiry } as const;
-    this.entries.push(...mayReturn.map((item) => ({ ...item, ...doubt })));
+    this.allowReturn(mayReturn, expiry);
     if (leftovers.mayRemoveExpiry) this.pending.push([NO_CHANGE, { outcome: 'unknown', expiry: NEVER, period }]);
+  }
+
+  private allowReturn(items: readonly Item[], expiry: Expiry): void {
+    const doubt = { write: undefined, stored: STORED.perhaps, removed: 'perhaps', expiry } as const;
+    this.entries.push(...items.map((item) => ({ ...item, ...doubt })));
   }
 
   /** Whether two owners may hold different entries in the place of the item that the write adds. */
@@ -108,6 +118,10 @@ export class Reference {
     const { outcome, expiry, period } = attempt;
     if (this.applied.has(write) && outcome === 'exact') return;
     this.recent.push(write);
+    if (outcome !== 'exact' && outcome !== 'read one owner') {
+      this.hasUncheckedWrite = true;
+      this.allowReturn(this.duplicates.splice(0), { ...NEVER, fromMs: 0 });
+    }
     const isRetry = this.mayBeApplied(write);
     // An item that no majority has may arrive after this write, and then shares its expiry.
     this.entries = this.entries.filter((entry) => entry.stored < STORED.majority || !isExpired(entry, period));

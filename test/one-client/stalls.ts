@@ -3,8 +3,8 @@
 import type { Dice } from '../simulator/world/chance.ts';
 import type { Machine } from '../simulator/world/machine.ts';
 import type { TestResponse } from '../support/http-server.ts';
-import type { Key, Route } from './client.ts';
-import { type Cluster, type Connection, type HttpRequest, PATIENCE_MS } from './cluster.ts';
+import { isLinearizable, type Key, type Route } from './client.ts';
+import { type Cluster, type Connection, type HttpRequest, OWNERS, PATIENCE_MS } from './cluster.ts';
 import { describeResponse } from './responses.ts';
 
 export interface Stall extends Route {
@@ -12,8 +12,10 @@ export interface Stall extends Route {
   affects(machine: Machine): boolean;
   /** Lets the abandoned attempt appear. */
   release(): Promise<void>;
-  /** Resolves once the abandoned attempt has ended at its node. */
-  end(): Promise<void>;
+  /** Whether the abandoned attempt has yet to begin, at a node that may count fallbacks. */
+  readonly mayCountFallbacks: boolean;
+  /** Resolves once the abandoned attempt has ended at its node, with the response that its client has missed. */
+  end(): Promise<TestResponse | undefined>;
 }
 
 /** The Node client leaves a hanging node after about this time. */
@@ -27,7 +29,11 @@ type Note = (text: string) => void;
 
 export function drawStall(dice: Dice, cluster: Cluster, key: Key, note: Note): Stall {
   if (dice.chance(0.55)) return new LateArrival(cluster, key, note);
-  return new LateBeginning(dice, cluster, dice.pick(['is paused', 'is paused', 'is cut off', 'runs']), note);
+  const { bucket } = key;
+  const hasFallbacks =
+    cluster.machines.length > OWNERS && bucket.properties.sloppy !== false && !isLinearizable(bucket);
+  const state = dice.pick(['is paused', 'is paused', 'is cut off', 'runs'] as const);
+  return new LateBeginning(dice, cluster, state, hasFallbacks, note);
 }
 
 function cutOff({ network, machines }: Cluster, { id }: Machine): void {
@@ -37,15 +43,18 @@ function cutOff({ network, machines }: Cluster, { id }: Machine): void {
   }
 }
 
-async function awaitEnd(connection: Connection | undefined, note: Note): Promise<void> {
-  if (connection === undefined) return;
-  note(`the abandoned attempt has ended: ${describeResponse(await connection.response(PATIENCE_MS))}`);
+async function awaitEnd(connection: Connection | undefined, note: Note): Promise<TestResponse | undefined> {
+  if (connection === undefined) return undefined;
+  const response = await connection.response(PATIENCE_MS);
+  note(`the abandoned attempt has ended: ${describeResponse(response)}`);
   connection.close();
+  return response;
 }
 
 /** An owner stores the attempt, and is cut off before it has sent it on. So is a node that has forwarded it. */
 class LateArrival implements Stall {
   readonly delayMsMax = 0;
+  readonly mayCountFallbacks = false;
   private cut: readonly Machine[] = [];
   private abandoned: Connection | undefined;
 
@@ -83,7 +92,7 @@ class LateArrival implements Stall {
     this.note('the fault ends');
   }
 
-  end(): Promise<void> {
+  end(): Promise<TestResponse | undefined> {
     return awaitEnd(this.abandoned, this.note);
   }
 }
@@ -98,6 +107,7 @@ class LateBeginning implements Stall {
     private readonly dice: Dice,
     private readonly cluster: Cluster,
     private readonly state: 'is paused' | 'is cut off' | 'runs',
+    readonly mayCountFallbacks: boolean,
     private readonly note: Note,
   ) {}
 
@@ -135,7 +145,7 @@ class LateBeginning implements Stall {
     this.note('the fault ends');
   }
 
-  end(): Promise<void> {
+  end(): Promise<TestResponse | undefined> {
     return awaitEnd(this.abandoned, this.note);
   }
 }

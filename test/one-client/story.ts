@@ -5,6 +5,7 @@ import type { Cluster } from './cluster.ts';
 import type { FirstAttempt, NodeClientCalls } from './node-client-calls.ts';
 import { MARGIN_MS } from './reference.ts';
 import { drawWrite, type Mix, type WriteRequest } from './requests.ts';
+import { outcomeOf } from './responses.ts';
 import type { Stall } from './stalls.ts';
 
 /** More keyed writes than a key remembers of those that were not retried (docs/retries.md). */
@@ -26,6 +27,8 @@ export class Story {
   private readonly usesUpdate: boolean;
   /** Whether the abandoned attempt has a short `ttl`, which the next write lifts. */
   private readonly liftsExpiry: boolean;
+  /** Whether more writes follow the retry than a key remembers. */
+  readonly writesMany: boolean;
 
   constructor(
     private readonly dice: Dice,
@@ -36,6 +39,7 @@ export class Story {
     this.mix = { deletes: 0.2, expiries: dice.pick([0, 0.5, 0.5, 0.9]) };
     this.usesUpdate = calls.key.address.type === 'value' && dice.chance(0.5);
     this.liftsExpiry = dice.chance(calls.key.address.type === 'value' ? 0.15 : 0.4);
+    this.writesMany = dice.chance(calls.key.address.type === 'value' ? 0.5 : 0.1);
   }
 
   async prepare(): Promise<void> {
@@ -52,13 +56,15 @@ export class Story {
     const lifting = this.liftsExpiry ? this.drawSuch(dice.pick([EXPIRING, PLAIN, PLAIN]), isLasting) : undefined;
     if (lifting !== undefined) await this.call(lifting);
     else await this.writeSome(dice.pick([0, 1, 1, 2]), dice.pick([this.mix, PLAIN]));
-    if (dice.chance(calls.key.address.type === 'value' ? 0.5 : 0.1)) await this.writeSome(MANY_WRITES, PLAIN);
+    if (this.writesMany) await this.writeSome(MANY_WRITES, PLAIN);
     if (dice.chance(this.liftsExpiry ? 0.2 : 0.7)) await this.undo(abandoned);
     if (stall.delayMsMax === 0) await this.outlast(abandoned, retriedMs, lifting);
     await calls.get();
     await stall.release();
-    if (dice.chance(0.3)) await this.writeSome(dice.whole(1, 3), this.mix);
-    await stall.end();
+    if (dice.chance(0.3) && !stall.mayCountFallbacks) await this.writeSome(dice.whole(1, 3), this.mix);
+    const response = await stall.end();
+    if (stall.mayCountFallbacks && response !== undefined && !['exact', 'not applied'].includes(outcomeOf(response)))
+      calls.allowRepetition(abandoned);
     await calls.get();
   }
 
