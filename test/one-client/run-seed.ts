@@ -142,6 +142,8 @@ class Run {
     await story.prepare();
     if (dice.chance(0.8)) await this.converge([key]);
     await story.tell(dice.pick(dice.chance(0.8) ? owners : cluster.machines));
+    // A link that has yet to deliver what it has kept would be a second fault beside the next one.
+    await cluster.pass(cluster.network.lateUntilMs - cluster.world.nowMs);
     await this.untilReady(cluster.machines, POLL_MS);
     await this.converge([key]);
   }
