@@ -14,7 +14,9 @@ import type { KeySummary } from '../../core/contexts/key-summary.ts';
 import { latestReceipts } from '../../core/idempotency/receipts.ts';
 import { invariant } from '../../core/invariant.ts';
 import type { KeyChange } from '../../core/key-change.ts';
+import { isBelowMajority } from '../../core/quorum/quorum-spec.ts';
 import { LOWEST_RANK } from '../../core/races/rank.ts';
+import { ALL_ZONES } from '../../core/versions/version.ts';
 import type { SummaryRequest } from '../../replica/messages/key-summaries.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
 import type { WriteRequest } from '../api.ts';
@@ -91,13 +93,31 @@ export function withSummary(
 }
 
 /**
+ * An operation or delete with an `Idempotency-Key`, after a read that has not found its receipt. Other writes stay as
+ * they are. Until all members are upgraded, a summary may omit timestamps, so that of an operation is not final.
+ */
+export function withReceiptMissing(
+  { policy, view, arrivedAt }: Pick<WriteTask, 'policy' | 'view' | 'arrivedAt'>,
+  write: WriteToStore,
+  summary: KeySummary,
+  majorityZone: string | undefined,
+  areAllUpgraded: boolean,
+): WriteToStore {
+  if (!policy.readsForReceipt && !(policy.mayBeRetry && write.change.kind === 'delete')) return write;
+  const isUnchecked = majorityZone !== ALL_ZONES || isBelowMajority(write.w, view.state.n);
+  if (!policy.readsForReceipt) return withFields(write, { isUnchecked });
+  const timestamp = finalTimestamp(arrivedAt, summary, majorityZone !== undefined);
+  return withFields(write, { isUnchecked, timestamp, isTimestampFinal: areAllUpgraded });
+}
+
+/**
  * The timestamp of an operation that has read for its receipt (rule final-timestamps). It exceeds every entry that the
  * read has shown.
  *
  * If a majority lacks the receipt, no other attempt was acknowledged before the read, so its timestamp precedes all that
  * follows such an acknowledgement. A minority proves nothing, and the operation may have waited long for more replies.
  */
-export function finalTimestamp(arrivedAt: Timestamp, summary: KeySummary, hasMajority: boolean): Timestamp {
+function finalTimestamp(arrivedAt: Timestamp, summary: KeySummary, hasMajority: boolean): Timestamp {
   return hasMajority ? summary.timestamp : (Math.max(arrivedAt, summary.latest + 1) as Timestamp);
 }
 

@@ -5,7 +5,7 @@ import type { KeySummary } from '../../core/contexts/key-summary.ts';
 import { forwardedName } from '../../core/idempotency/forwarded-name.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
-import { isBelowMajority, requiredBy } from '../../core/quorum/quorum-spec.ts';
+import { requiredBy } from '../../core/quorum/quorum-spec.ts';
 import { ALL_ZONES } from '../../core/versions/version.ts';
 import type { DataFolder } from '../../membership/joining/data-folder.ts';
 import type { HybridClock } from '../../replica/hybrid-clock.ts';
@@ -13,7 +13,7 @@ import type { KeySummaries } from '../../replica/messages/key-summaries.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
 import { type Failed, type Failure, type Machine, NO_EFFECTS, type Replied } from '../driver/machine.ts';
 import { type RequestPlan, type RequestPlans, requirementsOf } from '../routing/request-plan.ts';
-import { finalTimestamp, isAheadOfRetries, mayLackReceipts, withFields, withSummary } from './read-before-write.ts';
+import { isAheadOfRetries, mayLackReceipts, withFields, withReceiptMissing, withSummary } from './read-before-write.ts';
 import { ReplicationMachine } from './replication-machine.ts';
 import { StoreAttempts } from './store-attempts.ts';
 import { majorityFor, SummaryRead } from './summary-read.ts';
@@ -266,18 +266,11 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
    * timestamp of each copy is that of its coordinator's read.
    */
   private adopt(summary: KeySummary, majorityZone: string | undefined): void {
-    const { policy, view, arrivedAt } = this.task;
-    const write = withSummary(this.task, summary, majorityZone);
-    this.write = this.attempts.mayHaveStored ? withFields(this.write, { receipts: write.receipts }) : write;
+    const { task, attempts, queries } = this;
+    const read = withSummary(task, summary, majorityZone);
+    const write = attempts.mayHaveStored ? withFields(this.write, { receipts: read.receipts }) : read;
+    this.write = withReceiptMissing(task, write, summary, majorityZone, queries.folder.hasLatestFormat);
     this.hasRead = true;
-    if (!policy.readsForReceipt && (!policy.mayBeRetry || write.change.kind === 'put')) return;
-    const isUnchecked = majorityZone !== ALL_ZONES || isBelowMajority(write.w, view.state.n);
-    this.write = withFields(this.write, { isUnchecked });
-    if (!policy.readsForReceipt) return;
-    // A summary of the previous release may omit timestamps, so the operation must still follow the entries that it finds.
-    const isTimestampFinal = this.queries.folder.hasLatestFormat;
-    const timestamp = finalTimestamp(arrivedAt, summary, majorityZone !== undefined);
-    this.write = withFields(this.write, { timestamp, isTimestampFinal });
   }
 
   /** An owner has found that a write which has read nothing would lose receipts, or lose to an earlier LWW write. */
