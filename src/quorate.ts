@@ -20,7 +20,7 @@ export type { HealthView } from './admin/health/health.ts';
 export type { NodesView } from './admin/node-states.ts';
 export type { QuorumAim, QuorumRow, QuorumSetting, QuorumsView } from './admin/quorums-view.ts';
 export type { RequestsView } from './admin/request-history.ts';
-export type { Bucket, BucketChanges, ConfigureResult } from './client/bucket.ts';
+export type { Bucket, BucketChanges, ConfigureOptions } from './client/bucket.ts';
 export type {
   ApplyOptions,
   BatchOptions,

@@ -1,8 +1,9 @@
 import type { BucketsView, DeletionView, EffectiveProperties } from '../admin/api.ts';
 import type { UsageOfBucket } from '../coordinator/api.ts';
 import type { BucketProperties } from '../core/cluster/bucket-properties.ts';
-import { namesOf, rejectUnknown, type SignalOption } from './call-options.ts';
+import { checkOptions, namesOf, rejectUnknown, type SignalOption } from './call-options.ts';
 import type { ClientCalls } from './client-calls.ts';
+import { badOption } from './client-error.ts';
 import { definedFields } from './defined-fields.ts';
 import { documentOf } from './requests/response.ts';
 
@@ -15,9 +16,9 @@ export type BucketChanges = {
     | undefined;
 };
 
-export interface ConfigureResult {
-  /** The members that are not known to have the change. One that is cut off applies the old properties meanwhile. */
-  readonly unconfirmed: readonly string[];
+export interface ConfigureOptions extends SignalOption {
+  /** Called if some members are not known to have the change. One that is cut off applies the old properties meanwhile. */
+  readonly onUnconfirmed?: ((members: readonly string[]) => void) | undefined;
 }
 
 const PROPERTIES = namesOf<BucketProperties>()(
@@ -54,16 +55,21 @@ export class Bucket {
   }
 
   /** Changes properties: `{ ttl: '12h', r: null }`. Concurrent changes may undo each other. */
-  async configure(changes: BucketChanges, options: SignalOption = {}): Promise<ConfigureResult> {
+  async configure(changes: BucketChanges, options: ConfigureOptions = {}): Promise<void> {
     rejectUnknown(changes, PROPERTIES, []);
-    const { buckets } = await this.calls.view<BucketsView>('/v1/buckets', options, ['buckets']);
+    checkOptions(options, 'signal', ['onUnconfirmed']);
+    const { signal, onUnconfirmed = () => {} } = options;
+    if (typeof onUnconfirmed !== 'function')
+      throw badOption(`onUnconfirmed: expected a function, not ${String(onUnconfirmed)}`);
+    const { buckets } = await this.calls.view<BucketsView>('/v1/buckets', { signal }, ['buckets']);
     const own = buckets.find(({ bucket }) => bucket === this.name)?.properties;
     const named = Object.entries(changes).filter(([, value]) => value !== undefined);
     const properties = definedFields({ ...own, ...Object.fromEntries(named) });
     // Without `conflict`, a linearizable bucket would stay so, and the node would report success.
     if (changes.conflict === null && own?.conflict === 'refuse') properties.conflict = 'siblings';
-    const { headers } = await this.calls.change('PUT', `/v1/buckets/${this.name}`, options, properties);
-    return { unconfirmed: headers.get('quorate-unconfirmed')?.split(/, */) ?? [] };
+    const { headers } = await this.calls.change('PUT', `/v1/buckets/${this.name}`, { signal }, properties);
+    const unconfirmed = headers.get('quorate-unconfirmed');
+    if (unconfirmed) onUnconfirmed(unconfirmed.split(/, */));
   }
 
   /**

@@ -40,6 +40,11 @@ export function addBucket(program: Command, exitWith: ExitWith): void {
     .action(exitWith(bucket));
 }
 
+function onUnconfirmed(members: readonly string[]): void {
+  const risk = 'a node that is cut off applies the old properties until it reconnects';
+  say(`the change is made, but not confirmed by ${members.join(', ')}: ${risk}`);
+}
+
 async function bucket(name: string, options: BucketOptions): Promise<number> {
   const { url, json, delete: deletes, yes, ...requested } = options;
   if (deletes && Object.keys(requested).length > 0)
@@ -48,11 +53,7 @@ async function bucket(name: string, options: BucketOptions): Promise<number> {
   if (yes) throw new FatalError('--yes requires --delete', EXIT.usage);
   const properties = clientOf({ url }).bucket(name);
   const changes = Object.entries(requested).map(([option, value]) => [option, value === DEFAULT ? null : value]);
-  if (changes.length > 0) {
-    const { unconfirmed } = await properties.configure(Object.fromEntries(changes));
-    const risk = 'a node that is cut off applies the old properties until it reconnects';
-    if (unconfirmed.length > 0) say(`the change is made, but not confirmed by ${unconfirmed.join(', ')}: ${risk}`);
-  }
+  if (changes.length > 0) await properties.configure(Object.fromEntries(changes), { onUnconfirmed });
   return show(await properties.properties(), json, describe);
 }
 
