@@ -133,7 +133,7 @@ export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize
     receipts: opened?.receipts,
     sums: opened?.sums,
     timestamp: undefined,
-    isTimestampFinal: false,
+    raisedAbove: undefined,
     isUnchecked: false,
     attempt: attemptOf(request),
     rank: opened && rankOf(request, opened.timestamp, isLww),

@@ -94,7 +94,8 @@ export function withSummary(
 
 /**
  * An operation or delete with an `Idempotency-Key`, after a read that has not found its receipt. Other writes stay as
- * they are. Until all members are upgraded, a summary may omit timestamps, so that of an operation is not final.
+ * they are. Until all members are upgraded, a summary may omit timestamps, so the replica must still raise an operation
+ * above the entries that the read has covered.
  */
 export function withReceiptMissing(
   { policy, view, arrivedAt }: Pick<WriteTask, 'policy' | 'view' | 'arrivedAt'>,
@@ -107,7 +108,7 @@ export function withReceiptMissing(
   const isUnchecked = majorityZone !== ALL_ZONES || isBelowMajority(write.w, view.state.n);
   if (!policy.readsForReceipt) return withFields(write, { isUnchecked });
   const timestamp = finalTimestamp(arrivedAt, summary, majorityZone !== undefined);
-  return withFields(write, { isUnchecked, timestamp, isTimestampFinal: areAllUpgraded });
+  return withFields(write, { isUnchecked, timestamp, raisedAbove: areAllUpgraded ? EMPTY_DOTS : summary.context });
 }
 
 /**

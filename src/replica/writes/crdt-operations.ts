@@ -3,7 +3,7 @@ import { type Container, dotsOf, replaceCovered } from '../../core/causality/con
 import type { Dot } from '../../core/causality/dot.ts';
 import { addDots, type DotSet, dotSetOf, hasDot } from '../../core/causality/dot-set.ts';
 import { type Sibling, type Siblings, siblingsIn } from '../../core/causality/sibling-list.ts';
-import { expiryTimeMs, type Timestamp } from '../../core/causality/timestamp.ts';
+import { expiryTimeMs, NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts';
 import {
   applyOperation,
   type OperationContext,
@@ -20,7 +20,7 @@ import {
   typesIn,
   type ValueType,
 } from '../../core/crdt/entries.ts';
-import { affectedBy } from '../../core/crdt/entry-index.ts';
+import { type AffectedEntries, affectedBy } from '../../core/crdt/entry-index.ts';
 import { pendingFold, predatesFold } from '../../core/crdt/fold-duplicates.ts';
 import type { Operation } from '../../core/crdt/operation.ts';
 import { type NewReceipt, pageWith } from '../../core/crdt/operation-receipts.ts';
@@ -77,7 +77,7 @@ export class CrdtOperations {
     if (seen.length > 0) this.checkRemovable(write, container, removedBy(operation, seen));
     const affected = affectedBy(container.siblings, operation, nowMs);
     if (affected === undefined) this.checkType(key, container, type);
-    const timestamp = this.timestampOf(write, affected?.lastTimestamp ?? lastTimestamp(container.siblings));
+    const timestamp = this.timestampOf(write, latestToFollow(write, container.siblings, affected));
     const { covered, added, sums, unseen } = applyOrReject(affected?.siblings ?? container.siblings, operation, {
       dot,
       causalClock,
@@ -105,14 +105,13 @@ export class CrdtOperations {
   }
 
   /**
-   * An operation follows the entries that it finds, unless it has followed those of its read (rule final-timestamps).
-   * One that has been given a timestamp is raised no further than that: it may arrive late, and must not overtake an
-   * assignment or an expiry that has followed it at other owners.
+   * An operation that has been given a timestamp is raised only to just above `latest`: it may arrive late, and must not
+   * overtake an assignment or an expiry that has followed it at other owners.
    */
-  private timestampOf({ timestamp: given, isTimestampFinal }: ClientWrite, latest: Timestamp): Timestamp {
+  private timestampOf({ timestamp: given }: ClientWrite, latest: Timestamp): Timestamp {
     const { hlc } = this.deps;
     if (given === undefined) return hlc.next(latest);
-    const timestamp = isTimestampFinal ? given : (Math.max(given, latest + 1) as Timestamp);
+    const timestamp = Math.max(given, latest + 1) as Timestamp;
     hlc.observe(timestamp);
     return timestamp;
   }
@@ -242,4 +241,10 @@ function applyOrReject(siblings: Siblings, operation: Operation, ctx: OperationC
 function wrongType(current: readonly ValueType[], requested: ValueType): StoreError {
   const detail = `the key holds a ${current.join(' and a ')}, not a ${requested}: delete it first, or use another key`;
   return new StoreError('wrong-type', detail, { retryable: false });
+}
+
+/** An operation follows all entries that it finds. After a read, it follows none that is newer (rule final-timestamps). */
+function latestToFollow({ raisedAbove }: ClientWrite, siblings: Siblings, affected?: AffectedEntries): Timestamp {
+  if (raisedAbove === undefined) return affected?.lastTimestamp ?? lastTimestamp(siblings);
+  return raisedAbove.length === 0 ? NO_TIMESTAMP : lastTimestamp(siblingsIn(siblings, raisedAbove));
 }

@@ -1,13 +1,14 @@
 /** A client gives up on the first attempt of a write, retries it at another node, and goes on. That attempt appears later. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import { ByteWriter } from '../../../src/core/bytes.ts';
 import { decodeContainer } from '../../../src/core/causality/container.ts';
-import { timestampAt } from '../../../src/core/causality/timestamp.ts';
+import { NO_TIMESTAMP, timestampAt } from '../../../src/core/causality/timestamp.ts';
 import { decodeEntries } from '../../../src/core/crdt/entries.ts';
 import type { Step } from '../../../src/core/crdt/operation.ts';
 import { type NodeId, objectKey, partition } from '../../../src/core/ids.ts';
 import { type CrdtType, headWithReceipts } from '../../../src/core/versions/version.ts';
+import { KeySummaries } from '../../../src/replica/messages/key-summaries.ts';
 import { PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../../../src/rpc/protocol.ts';
 import { backupOf, restoreFolders } from '../../support/backups.ts';
 import { add, assign, increment, remove as removal } from '../../support/crdts.ts';
@@ -194,7 +195,7 @@ describe('an operation that has read for its receipt', () => {
     expect(await read()).toEqual([]);
   });
 
-  it('is still raised while a member runs the previous release, whose summaries may omit timestamps', async () => {
+  it('overtakes no assignment that follows its read while a member runs the previous release', async () => {
     const started = await start(3, true);
     const { cluster, stalled, write, firstAttempt } = started;
     const deliver = holdReplies(started);
@@ -203,7 +204,20 @@ describe('an operation that has read for its receipt', () => {
     await write(stalled, operation('map', assign('name', 'Bob'), { w: 1, r: 1 }));
     deliver();
     await cluster.settle(slow);
-    expect(await started.read()).toEqual(['{"name":"Ada"}']);
+    expect(await started.read()).toEqual(['{"name":"Bob"}']);
+  });
+
+  it('follows an assignment whose timestamp the summaries of the previous release omit', async () => {
+    const { cluster, stalled, third, write, firstAttempt, read } = await start(3, true);
+    await setHybridClockAhead(cluster, third);
+    await write(third, operation('map', assign('name', 'Ada'), { w: 'all' }));
+    const summaryOf = KeySummaries.prototype.of;
+    const omission = vi.spyOn(KeySummaries.prototype, 'of').mockImplementation(function (this: KeySummaries, request) {
+      return { ...summaryOf.call(this, request), timestamp: timestampAt(cluster.clock.wallMs()), latest: NO_TIMESTAMP };
+    });
+    onTestFinished(() => omission.mockRestore());
+    await write(stalled, firstAttempt(operation('map', assign('name', 'Bob'))));
+    expect(await read()).toEqual(['{"name":"Bob"}']);
   });
 
   it('follows an assignment that only a fallback with a clock ahead has shown it', async () => {
