@@ -87,6 +87,7 @@ export class NodeClientCalls {
     const expiry = first.expiry && last.expiry && hullOf([{ ...first.expiry, toMs: last.expiry.toMs }, last.expiry]);
     const leftovers = {
       hasElements: address.type !== 'value',
+      alsoRemoves: write.alsoRemoves === true,
       mayRemoveExpiry: mayBeginLate && address.type === 'counter' && expiry?.toMs === NEVER.toMs,
     };
     reference.applyRetried(write, { outcome: 'exact', expiry, period }, leftovers);

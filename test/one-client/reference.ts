@@ -47,6 +47,8 @@ export interface Attempt {
 export interface Leftovers {
   /** The write is to a set or map, whose element can return if the attempts have replaced different entries. */
   readonly hasElements: boolean;
+  /** The write also removes a member. Its additions can then return if its owner had missed an earlier write. */
+  readonly alsoRemoves: boolean;
   /** The write increments a plain counter without any `ttl`, and the attempt may begin late. */
   readonly mayRemoveExpiry: boolean;
 }
@@ -95,7 +97,7 @@ export class Reference {
       if (typeof item.value === 'number') return [{ ...item, value: 0 }];
       if (!leftovers.hasElements) return [];
       this.duplicates.push(item);
-      return this.hasUncheckedWrite || this.mayDiffer(write, item) ? [item] : [];
+      return this.hasUncheckedWrite || leftovers.alsoRemoves || this.mayDiffer(write, item) ? [item] : [];
     });
     this.apply(write, attempt);
     this.allowReturn(mayReturn, expiry);

@@ -31,6 +31,8 @@ export interface WriteRequest extends HttpRequest, Write {
   /** Whether the write is applied only if the key exists (true), or only if it does not (false). */
   readonly needsKey?: boolean;
   readonly readsOne?: true;
+  /** The operation removes members beside those that it adds. */
+  readonly alsoRemoves?: boolean;
 }
 
 export const withReadOfOne = (write: WriteRequest): WriteRequest => ({
@@ -101,19 +103,19 @@ function drawExpiry(dice: Dice): { readonly query: string; readonly ttl: number 
   return { query: `?ttl=${seconds}s`, ttl: seconds * 1000 };
 }
 
-interface Operation extends Write {
+interface Operation extends Write, Pick<WriteRequest, 'alsoRemoves'> {
   readonly json: unknown;
 }
 
 function drawOperation(dice: Dice, mix: Mix, address: Address, id: string): WriteRequest {
   const draw = { counter: drawIncrement, set: drawSetChange, map: drawMapChange, value: undefined }[address.type];
   if (draw === undefined) throw new Error('a plain value has no operations');
-  const { json, removes, adds } = draw(dice, address.type, id);
-  const isRemoval = adds.length === 0;
+  const { json, ...effects } = draw(dice, address.type, id);
+  const isRemoval = effects.adds.length === 0;
   const unchanged = { query: '', ttl: isRemoval ? 'keep' : 'default' } as const;
   const { query, ttl } = dice.chance(isRemoval ? mix.expiries / 4 : mix.expiries) ? drawExpiry(dice) : unchanged;
   const request = { method: 'POST', target: pathOf(address) + query, headers: [JSON_BODY], body: JSON.stringify(json) };
-  return { ...request, removes, adds, ttl };
+  return { ...request, ...effects, ttl };
 }
 
 function drawIncrement(dice: Dice, field: string): Operation {
@@ -129,6 +131,7 @@ function drawSetChange(dice: Dice, field: string): Operation {
     json: { ...(add.length > 0 && { add }), ...(remove.length > 0 && { remove }) },
     removes: (item) => item.field === field && remove.includes(String(item.value)),
     adds: add.map((value) => ({ field, value })),
+    alsoRemoves: remove.length > 0,
   };
 }
 
