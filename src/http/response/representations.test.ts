@@ -92,6 +92,8 @@ describe('Accept', () => {
     ['MULTIPART/Mixed', 'multipart/mixed'],
     ['application/*;q=0.1,multipart/mixed;q=0.11', 'multipart/mixed'],
     ['multipart/mixed;q=0', undefined],
+    ['text/html, image/gif, image/jpeg, *; q=.2, */*; q=.2', 'application/json'],
+    ['text/html, multipart/mixed;q=0.3333', 'multipart/mixed'],
     ['multipart/mixed;q=0,*/*', 'application/json'],
     ['text/html', undefined],
     ['application/json ; q=0.000', undefined],

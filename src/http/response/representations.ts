@@ -150,10 +150,13 @@ function qualityOf(offer: string, ranges: readonly MediaRange[]): number {
   return 0;
 }
 
+/** Any decimal from 0 to 1. RFC 9110 requires the leading zero and at most three decimals, but Java sends `q=.2`. */
+const WEIGHT = /^q=(?:0(?:\.\d*)?|\.\d+|1(?:\.0*)?)$/;
+
 function parseRange(text: string): MediaRange[] {
   const [type = '', ...parameters] = text.split(';').map((part) => part.trim().toLowerCase());
   const weight = parameters.find((parameter) => parameter.startsWith('q=')) ?? 'q=1';
-  const isRange = /^[^\s/]+\/[^\s/]+$/.test(type) && /^q=(?:0(?:\.\d{0,3})?|1(?:\.0{0,3})?)$/.test(weight);
+  const isRange = /^[^\s/]+\/[^\s/]+$/.test(type) && WEIGHT.test(weight);
   return isRange ? [{ type, q: Number(weight.slice(2)) }] : [];
 }
 
