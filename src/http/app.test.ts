@@ -26,7 +26,7 @@ describe('a request that a Request cannot express', () => {
     ['GET /v1/buckets/.. HTTP/1.1\r\nHost: node', 400],
     ['GET /v1/buckets/%2561 HTTP/1.1\r\nHost: node', 400],
     ['GET /v1/buckets/%zz HTTP/1.1\r\nHost: node', 400],
-    ['GET /v1/cluster HTTP/1.1\r\nHost: node\r\nTransfer-Encoding: chunked', 400],
+    ['GET /v1/cluster HTTP/1.1\r\nHost: node\r\nContent-Length: 1', 400],
   ])('%j gets %i', async (lines, status) => {
     await start();
     const [response] = await http.raw(`${lines}\r\nConnection: close\r\n\r\n`);
@@ -94,6 +94,18 @@ describe('a response', () => {
     const { text } = await http.request('GET', '/metrics');
     expect(text.match(/^quorate_http_errors_total.*/gm)).toEqual([
       'quorate_http_errors_total{code="method-not-allowed"} 1',
+    ]);
+  });
+
+  test('counts as an error of a request for data only if it is one', async () => {
+    await start();
+    await http.request('GET', '/readyz?quorum=perhaps');
+    await http.request('GET', '/v1/kv/b/k?r=x');
+    await http.request('GET', '/v1/changes/b?r=x');
+    const { text } = await http.request('GET', '/metrics');
+    expect(text.match(/^quorate_http_(data_)?errors_total.*/gm)).toEqual([
+      'quorate_http_errors_total{code="bad-parameter"} 3',
+      'quorate_http_data_errors_total{code="bad-parameter"} 2',
     ]);
   });
 

@@ -1,6 +1,7 @@
 import { Histogram, type Registry } from 'prom-client';
 import type { ErrorCode } from '../contracts/errors.ts';
 import { liveCounter, liveGauge } from '../system/live-metrics.ts';
+import { type Area, isDataArea } from './request/request-target.ts';
 
 /** Upper bounds of the latency buckets. One more bucket is unbounded. */
 const BOUNDS_S = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 10];
@@ -28,6 +29,7 @@ export class HttpMetrics {
   /** By method, then by status. */
   private readonly requests = new Float64Array(METHODS.length * STATUSES);
   private readonly errors = new Map<ErrorCode, number>();
+  private readonly dataErrors = new Map<ErrorCode, number>();
   private readonly latencies: readonly Latency[] = METHODS.map(() => ({
     buckets: new Float64Array(BOUNDS_S.length + 1),
     sumS: 0,
@@ -48,6 +50,12 @@ export class HttpMetrics {
     );
     counters('errors', 'Errors by code. A read that finds no value (404) is not one.', ['code'], () =>
       Array.from(this.errors, ([code, count]) => [{ code }, count]),
+    );
+    counters(
+      'data_errors',
+      'Errors of requests for data, by code. Probes and administration do not count.',
+      ['code'],
+      () => Array.from(this.dataErrors, ([code, count]) => [{ code }, count]),
     );
     counter(
       'connections_refused',
@@ -98,8 +106,9 @@ export class HttpMetrics {
     latency.sumS += tookS;
   }
 
-  countError(code: ErrorCode): void {
+  countError(code: ErrorCode, area: Area): void {
     this.errors.set(code, (this.errors.get(code) ?? 0) + 1);
+    if (isDataArea(area) || area === 'feed') this.dataErrors.set(code, (this.dataErrors.get(code) ?? 0) + 1);
   }
 
   private *countsByStatus(): Iterable<[{ method: string; status: number }, number]> {

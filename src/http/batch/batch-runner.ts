@@ -171,7 +171,7 @@ class RunningItem implements Work {
   private readonly failed = (thrown: unknown): void => {
     const { http, ctx } = this.runner;
     const error = asStoreError(http, ctx, thrown, this.item.change === undefined);
-    http.metrics.countError(error.code);
+    http.metrics.countError(error.code, ctx.area);
     this.end({ kind: 'failed', error });
   };
 

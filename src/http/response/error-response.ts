@@ -60,7 +60,7 @@ function unexpected(http: HttpContext, { method, path, headers }: RequestContext
 }
 
 function respondWithError(http: HttpContext, ctx: RequestContext, error: StoreError): void {
-  http.metrics.countError(error.code);
+  http.metrics.countError(error.code, ctx.area);
   const headers = http.newHeaders();
   try {
     if (sendErrorEvent(ctx, error, headers)) return;
