@@ -37,6 +37,12 @@ export class BodyBudget {
     holder.heldBytes += bytes;
   }
 
+  /** Adds to a body that has `bytes` so far. It is judged as a whole, by its new size. Errors: `overloaded`. */
+  grow(holder: Holder, bytes: number, addedBytes: number): void {
+    this.hold(holder, holder.heldBytes - bytes);
+    this.take(holder, bytes + addedBytes);
+  }
+
   /** Whether the bytes fit into this share of the budget, once stalled clients are evicted. */
   makeRoom(bytes: number, share: number): boolean {
     while (this.bodyBytes > 0 && this.bodyBytes + bytes > this.limitOf(share)) if (!this.evictSlowest()) return false;

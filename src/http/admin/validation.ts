@@ -38,7 +38,7 @@ export function accept<Query extends z.ZodObject, Body extends z.ZodType<object>
     else rejectConditionalWrite(ctx.headers);
     const given = readQuery(ctx.query, Object.keys(query.shape), isEncoded ? 'raw' : 'decoded');
     c.req.addValidatedData('query', validQuery(query, given));
-    if (body === undefined) rejectBody(ctx);
+    if (body === undefined) await rejectBody(http, ctx);
     else if (body !== 'ignored') {
       const schema = typeof body === 'function' ? body(http.api.cluster().n, http.options.limits.valueBytes) : body;
       c.req.addValidatedData('json', await readJson(http, ctx, schema));

@@ -15,7 +15,7 @@ import type { RequestContext } from '../request/request-context.ts';
 import type { RequestHeaders } from '../request/request-headers.ts';
 import { badHeader, rejectContentEncoding } from '../request/request-headers.ts';
 import { BATCH_PREFIX, decodeBucket } from '../request/request-target.ts';
-import { checkBacklog, takeTurn } from '../request/request-turn.ts';
+import { backlogCheck, takeTurn } from '../request/request-turn.ts';
 import { rejectConditionalWrite } from '../request/write-condition.ts';
 import { JSON_TYPE, LINES_TYPE } from '../response/representations.ts';
 import { sendBytes } from '../response/response.ts';
@@ -100,8 +100,7 @@ async function serveBatch(runner: BatchRunner, format: Format): Promise<void> {
   const { http, ctx, bucket, parameters } = runner;
   const { limits, clock } = http.options;
   const bytesMax = batchBytesMax(limits);
-  checkBacklog(http, ctx, bucket, batchDemand);
-  const body = await collectBody(http, ctx, bytesMax);
+  const body = await collectBody(http, ctx, bytesMax, { checkLoad: backlogCheck(http, bucket, batchDemand) });
   const arrivedMs = clock.monotonicMs();
   runner.placeMs = arrivedMs;
   // Half of the timeout is left for the items.

@@ -49,7 +49,7 @@ export const changesRoutes = new Hono<Environment>()
 
 async function follow(http: HttpContext, ctx: RequestContext): Promise<void> {
   rejectConditionalRead(ctx.headers);
-  rejectBody(ctx);
+  await rejectBody(http, ctx);
   await serveFeed(http, ctx, queryOf(ctx, ctx.headers.lastEventId));
 }
 

@@ -14,11 +14,11 @@ import type { HttpContext } from '../http-context.ts';
 import { batchBytesMax } from '../http-limits.ts';
 import { allow, type KeyRight } from '../middleware/allow.ts';
 import { pieceParameters } from '../request/query-parameters.ts';
-import { badBody, collectBody, parseJson, tooManyValues } from '../request/request-body.ts';
+import { badBody, collectBody, parseJson, rejectBody, tooManyValues } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { checkWriteHeaders, rejectMeta } from '../request/request-headers.ts';
 import { addressAt, COLLECTIONS_PREFIX } from '../request/request-target.ts';
-import { checkBacklog } from '../request/request-turn.ts';
+import { backlogCheck } from '../request/request-turn.ts';
 import { writeCondition } from '../request/write-condition.ts';
 import { isoDate, LINES_TYPE } from '../response/representations.ts';
 import { problemText, sendEmpty, sendHead } from '../response/response.ts';
@@ -40,6 +40,7 @@ const addressOf = ({ path }: RequestContext) => addressAt(path, COLLECTIONS_PREF
 
 async function read(http: HttpContext, ctx: RequestContext): Promise<void> {
   const request = readRequest(http, ctx, addressOf(ctx));
+  if (ctx.hasBody) await rejectBody(http, ctx);
   requireLinearizable(http, request.bucket);
   await keyTurn(http, ctx, request.bucket, request);
   const { siblings, quorum } = await http.api.keys.get({ ...request, paged: true });
@@ -111,8 +112,8 @@ async function write(http: HttpContext, ctx: RequestContext): Promise<void> {
   }
   requireLinearizable(http, address.bucket);
   const condition = writeCondition(http, address.bucket, headers);
-  checkBacklog(http, ctx, address.bucket, keyDemand);
-  const put = putOf(headers, await collectBody(http, ctx, batchBytesMax(http.options.limits)));
+  const checkLoad = backlogCheck(http, address.bucket, keyDemand);
+  const put = putOf(headers, await collectBody(http, ctx, batchBytesMax(http.options.limits), { checkLoad }));
   await keyTurn(http, ctx, address.bucket, parameters);
   const piece = pieceIn(put);
   const request = writeRequest(http, ctx, address, parameters, put, condition);

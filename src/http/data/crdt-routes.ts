@@ -11,11 +11,11 @@ import type { HttpContext } from '../http-context.ts';
 import { operationBytesMax } from '../http-limits.ts';
 import { allow, type KeyRight } from '../middleware/allow.ts';
 import { badParameter, operationParameters } from '../request/query-parameters.ts';
-import { badBody, readExactJson } from '../request/request-body.ts';
+import { badBody, readExactJson, rejectBody } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { checkWriteHeaders, rejectMeta } from '../request/request-headers.ts';
 import { addressAt, TYPES_PREFIX } from '../request/request-target.ts';
-import { checkBacklog } from '../request/request-turn.ts';
+import { backlogCheck } from '../request/request-turn.ts';
 import { rejectConditionalWrite } from '../request/write-condition.ts';
 import { JSON_TYPE } from '../response/representations.ts';
 import { respondToRead, respondToWrite } from './kv-response.ts';
@@ -35,6 +35,7 @@ for (const type of CRDT_TYPES) {
 
 async function read(http: HttpContext, ctx: RequestContext, type: CrdtType, at: number): Promise<void> {
   const request = readRequest(http, ctx, addressAt(ctx.path, at));
+  if (ctx.hasBody) await rejectBody(http, ctx);
   if (request.dot !== undefined) throw badParameter('dot', 'is unknown here: there is one value');
   await keyTurn(http, ctx, request.bucket, request);
   const result = await http.api.keys.get(request);
@@ -48,8 +49,8 @@ async function change(http: HttpContext, ctx: RequestContext, type: CrdtType, at
   checkWriteHeaders(headers);
   rejectConditionalWrite(headers);
   rejectMeta(headers, type);
-  checkBacklog(http, ctx, bucket, keyDemand);
-  const sent = await readExactJson(http, ctx, operationBytesMax(http.options.limits));
+  const checkLoad = backlogCheck(http, bucket, keyDemand);
+  const sent = await readExactJson(http, ctx, operationBytesMax(http.options.limits), { checkLoad });
   await keyTurn(http, ctx, bucket, parameters);
   const operation = { type, steps: CRDT_RULES[type].read(sent, badBody) };
   const change = { kind: 'operate', operation, bounds: boundsIn(sent, badBody), keepsTtl } as const;

@@ -24,7 +24,7 @@ import { collectBody, rejectBody } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { ageOf, badHeader, checkWriteHeaders, type RequestHeaders, traceparentOf } from '../request/request-headers.ts';
 import { decodeBucket, KV_PREFIX, kvAddress, kvPath, type ObjectAddress } from '../request/request-target.ts';
-import { checkBacklog, takeTurn } from '../request/request-turn.ts';
+import { backlogCheck, takeTurn } from '../request/request-turn.ts';
 import { rejectConditionalRead, writeCondition } from '../request/write-condition.ts';
 import { DEFAULT_CONTENT_TYPE } from '../response/representations.ts';
 import { respondToRead, respondToWrite } from './kv-response.ts';
@@ -55,6 +55,7 @@ export function permissionOf(kind: 'read' | 'write', { bucket, key }: ObjectAddr
 
 async function read(http: HttpContext, ctx: RequestContext): Promise<void> {
   const request = readRequest(http, ctx, kvAddress(ctx.path));
+  if (ctx.hasBody) await rejectBody(http, ctx);
   await keyTurn(http, ctx, request.bucket, request);
   respondToRead(http, ctx, await http.api.keys.get(request));
 }
@@ -86,7 +87,6 @@ export function readRequest(http: HttpContext, ctx: RequestContext, { bucket, ke
   const parameters = readParameters(ctx.query);
   const { r, pr, sloppy, dot, explain, timeoutMs = http.options.limits.requestTimeoutMs } = parameters;
   rejectConditionalRead(ctx.headers);
-  rejectBody(ctx);
   const traceparent = traceparentOf(ctx.headers);
   return { bucket, key, timeoutMs, r, pr, sloppy, dot, explain, traceparent };
 }
@@ -97,7 +97,7 @@ async function change(http: HttpContext, ctx: RequestContext): Promise<void> {
   const parameters = writeParameters(ctx.query, method);
   checkWriteHeaders(ctx.headers);
   const condition = writeCondition(http, address.bucket, ctx.headers);
-  if (method === 'DELETE') rejectBody(ctx);
+  if (method === 'DELETE') await rejectBody(http, ctx);
   const change =
     method === 'PUT' ? putOf(ctx.headers, await collectValue(http, ctx, address.bucket, address.key)) : DELETE;
   await keyTurn(http, ctx, address.bucket, parameters);
@@ -110,7 +110,7 @@ async function touch(http: HttpContext, ctx: RequestContext): Promise<void> {
   const address = kvAddress(ctx.path);
   const parameters = touchParameters(ctx.query);
   checkWriteHeaders(ctx.headers);
-  rejectBody(ctx);
+  await rejectBody(http, ctx);
   const { causalContext, ifNoneMatch, meta } = ctx.headers;
   const unwanted = { 'Causal-Context': causalContext, 'If-None-Match': ifNoneMatch, 'Quorate-Meta-*': meta };
   for (const [field, value] of Object.entries(unwanted))
@@ -168,12 +168,12 @@ function keyOfBits(bits: bigint): string {
   return key;
 }
 
-/** `key` is undefined for a new one. Without a `Content-Length`, the bucket's limit holds for any key. */
+/** `key` is undefined for a new one. */
 function collectValue(http: HttpContext, ctx: RequestContext, bucket: string, key?: string): Promise<Buffer> {
-  checkBacklog(http, ctx, bucket, keyDemand);
-  const limit = valueBytesMax(http, bucket);
-  if (key === undefined || Number(ctx.headers.contentLength ?? 0) <= limit) return collectBody(http, ctx, limit);
-  return valueBytesMaxOfKey(http, bucket, key).then((bytesMax) => collectBody(http, ctx, bytesMax));
+  return collectBody(http, ctx, valueBytesMax(http, bucket), {
+    higherLimit: key === undefined ? undefined : () => valueBytesMaxOfKey(http, bucket, key),
+    checkLoad: backlogCheck(http, bucket, keyDemand),
+  });
 }
 
 /** Call it once the request has been admitted. */

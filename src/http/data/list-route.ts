@@ -26,7 +26,7 @@ export async function serveList(http: HttpContext, ctx: RequestContext): Promise
   rejectConditionalRead(ctx.headers);
   const bucket = decodeBucket(ctx.path.slice(KV_PREFIX.length));
   const { limit, timeoutMs = http.options.limits.requestTimeoutMs, ...query } = listParameters(ctx.query);
-  rejectBody(ctx);
+  await rejectBody(http, ctx);
   const type = preferredType(ctx.headers.accept, [JSON_TYPE, LINES_TYPE]);
   if (type === undefined)
     throw new StoreError('not-acceptable', `expected ${JSON_TYPE} or ${LINES_TYPE}`, { field: 'Accept' });

@@ -101,6 +101,30 @@ describe('a body in chunks', () => {
     expect((await http.request('GET', '/v1/kv/b/k')).text).toBe('abcde');
   });
 
+  const chunked = (method: string, path: string, ...pieces: string[]) =>
+    requestBytes(method, path, ['Transfer-Encoding: chunked']) +
+    [...pieces, ''].map((piece) => `${piece.length.toString(16)}\r\n${piece}\r\n`).join('');
+  const statusOf = async (request: string) => (await http.raw(request))[0]?.status;
+
+  test.each([
+    ['GET', '/v1/kv/b/absent', 404],
+    ['GET', '/v1/kv/b', 200],
+    ['GET', '/v1/types/set/b/absent', 404],
+    ['DELETE', '/v1/kv/b/absent', 204],
+    ['GET', '/v1/cluster', 200],
+  ])('counts as none if it is empty: %s %s', async (method, path, status) => {
+    expect(await statusOf(chunked(method, path))).toBe(status);
+    expect(await problemOf(chunked(method, path, 'x'))).toMatchObject({ status: 400, code: 'bad-body' });
+  });
+
+  test("may be as large as its key's value, if the bucket's limit was lowered", async () => {
+    await http.request('PUT', '/v1/kv/lowered/k', [], 'x'.repeat(30));
+    await http.store.putBucket('lowered', { valueBytes: 10 });
+    expect(await statusOf(chunked('PUT', '/v1/kv/lowered/k', 'y'.repeat(20), 'z'.repeat(11)))).toBe(413);
+    expect(await statusOf(chunked('PUT', '/v1/kv/lowered/k', 'y'.repeat(20), 'z'))).toBe(204);
+    expect((await http.request('GET', '/v1/kv/lowered/k')).text).toBe(`${'y'.repeat(20)}z`);
+  });
+
   test('that is not valid HTTP is a problem, and nothing is written', async () => {
     const bytes = put(['Transfer-Encoding: chunked', 'Connection: keep-alive'], '3\r\nabc\r\nzz\r\n');
     expect(await problemOf(bytes)).toMatchObject({ status: 400, code: 'bad-body', connection: 'close' });

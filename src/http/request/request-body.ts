@@ -14,22 +14,43 @@ export class ClientGone extends Error {
 }
 
 const EMPTY = Buffer.alloc(0);
+const NO_CHECKS: BodyChecks = {};
+
+/** What a route requires of a body, beside its size limit. */
+export interface BodyChecks {
+  /** Returns a limit that replaces the usual one. It is asked only for a body above that. */
+  readonly higherLimit?: (() => Promise<number>) | undefined;
+  /** Gets the size so far, and whether that is final. Returns true once it has decided. Errors: `overloaded`. */
+  readonly checkLoad?: (bytes: number, isFinal: boolean) => boolean;
+}
 
 /**
- * Reads the whole body, or fails. A declared length over `bytesMax` is rejected before `100 Continue`; an undeclared
- * one is counted while it arrives. Errors: `value-too-large`, `overloaded`, `bad-body`, `request-timeout`,
- * {@link ClientGone}; `unauthorized` and `forbidden` if the client has lost its permission meanwhile.
+ * Reads the whole body, or fails. A declared length is judged before `100 Continue`, and a chunked body by the same rules
+ * while it arrives. Errors: `value-too-large`, `overloaded`, `bad-body`, `request-timeout`, {@link ClientGone};
+ * `unauthorized` and `forbidden` if the client has lost its permission meanwhile.
  */
-export function collectBody(http: HttpContext, ctx: RequestContext, bytesMax: number): Promise<Buffer> {
+export function collectBody(
+  http: HttpContext,
+  ctx: RequestContext,
+  bytesMax: number,
+  checks: BodyChecks = NO_CHECKS,
+): Promise<Buffer> {
   const { contentLength, transferEncoding } = ctx.headers;
   const declared = transferEncoding === undefined ? Number(contentLength ?? 0) : undefined;
-  if (declared !== undefined && declared > bytesMax) throw tooLarge(bytesMax);
+  if (declared !== undefined) checks.checkLoad?.(declared, true);
+  if (declared !== undefined && declared > bytesMax) {
+    if (checks.higherLimit === undefined) throw tooLarge(bytesMax);
+    return checks.higherLimit().then((higher) => collectBody(http, ctx, higher));
+  }
   if (ctx.bodyFailure !== undefined) throw ctx.bodyFailure;
   if (ctx.socket.destroyed) throw new ClientGone();
   if (declared !== undefined) http.budget.take(ctx, declared);
   if (declared === 0) return Promise.resolve(EMPTY);
   ctx.sendContinue();
-  return new Promise((resolve, reject) => new BodyCollector(http, ctx, declared, bytesMax, resolve, reject).start());
+  const pending = declared === undefined ? checks : NO_CHECKS;
+  return new Promise((resolve, reject) =>
+    new BodyCollector(http, ctx, declared, bytesMax, pending, resolve, reject).start(),
+  );
 }
 
 /** Copies the pieces of a body into one buffer, at once if its length is declared. A single piece is not copied. */
@@ -38,12 +59,15 @@ class BodyCollector {
   private length = 0;
   private target: Buffer | undefined;
   private onReadable: (() => void) | undefined;
+  private state: 'reading' | 'awaiting limit' | 'ended' = 'reading';
 
   constructor(
     private readonly http: HttpContext,
     private readonly ctx: RequestContext,
     private readonly declared: number | undefined,
-    private readonly bytesMax: number,
+    private bytesMax: number,
+    /** Those that have yet to be made. */
+    private checks: BodyChecks,
     private readonly resolve: (body: Buffer) => void,
     private readonly reject: (error: unknown) => void,
   ) {}
@@ -62,8 +86,16 @@ class BodyCollector {
   /** Takes what has arrived. Most bodies arrive with their head, and need no events. */
   private read(): void {
     const { incoming } = this.ctx;
+    if (this.state !== 'reading') return;
     try {
-      for (let piece = incoming.read(); piece !== null; piece = incoming.read()) this.add(piece);
+      while (this.length <= this.bytesMax) {
+        const piece = incoming.read();
+        if (piece === null) break;
+        this.add(piece);
+      }
+      if (this.length > this.bytesMax) return this.awaitHigherLimit();
+      if (this.checks.checkLoad?.(this.length, incoming.complete))
+        this.checks = { higherLimit: this.checks.higherLimit };
     } catch (error) {
       return this.fail(error);
     }
@@ -74,6 +106,21 @@ class BodyCollector {
     else this.reject(rejection);
   }
 
+  /** Errors: `value-too-large`. */
+  private awaitHigherLimit(): void {
+    const { higherLimit, ...others } = this.checks;
+    if (higherLimit === undefined) throw tooLarge(this.bytesMax);
+    this.checks = others;
+    this.state = 'awaiting limit';
+    const goOn = (bytesMax: number): void => {
+      if (this.state === 'ended') return;
+      this.state = 'reading';
+      this.bytesMax = bytesMax;
+      this.read();
+    };
+    higherLimit().then(goOn, (error: unknown) => this.fail(error));
+  }
+
   private fail(error: unknown): void {
     this.stopWatching();
     this.reject(error);
@@ -81,6 +128,7 @@ class BodyCollector {
   }
 
   private stopWatching(): void {
+    this.state = 'ended';
     this.ctx.failBody = undefined;
     this.ctx.onDisconnect = undefined;
     if (this.onReadable !== undefined) this.ctx.incoming.off('readable', this.onReadable);
@@ -88,8 +136,7 @@ class BodyCollector {
 
   private add(piece: Buffer): void {
     if (this.declared === undefined) {
-      if (this.length + piece.length > this.bytesMax) throw tooLarge(this.bytesMax);
-      this.http.budget.take(this.ctx, piece.length);
+      this.http.budget.grow(this.ctx, this.length, piece.length);
       this.pieces.push(piece);
     } else if (piece.length === this.declared) {
       this.target = piece;
@@ -101,9 +148,11 @@ class BodyCollector {
   }
 }
 
-/** Call it for methods without a body. Errors: `bad-body`. */
-export function rejectBody(ctx: RequestContext): void {
-  if (ctx.hasBody) throw new StoreError('bad-body', `${ctx.method} takes no body here`);
+/** Call it for methods without a body. A chunked one passes if it ends empty. Errors: `bad-body`, {@link ClientGone}. */
+export function rejectBody(http: HttpContext, ctx: RequestContext): Promise<unknown> | undefined {
+  if (!ctx.hasBody) return undefined;
+  const unwanted = new StoreError('bad-body', `${ctx.method} takes no body here`);
+  return collectBody(http, ctx, 0, { higherLimit: () => Promise.reject(unwanted) });
 }
 
 function tooLarge(bytesMax: number): StoreError {
@@ -122,9 +171,14 @@ export async function readJson<T>(
 }
 
 /** Reads JSON whose numbers must keep their digits. Errors: those of {@link readJson}. */
-export async function readExactJson(http: HttpContext, ctx: RequestContext, bytesMax: number): Promise<unknown> {
+export async function readExactJson(
+  http: HttpContext,
+  ctx: RequestContext,
+  bytesMax: number,
+  checks: BodyChecks,
+): Promise<unknown> {
   checkJsonHeaders(ctx.headers);
-  const body = await collectBody(http, ctx, bytesMax);
+  const body = await collectBody(http, ctx, bytesMax, checks);
   return withExactNumbers(parseJson(body), body.toString());
 }
 

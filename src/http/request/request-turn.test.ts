@@ -54,7 +54,6 @@ test('at limits.requests, a waiting request of the greedy flow gets the 429, and
 
 test.each([
   ['PUT', 'kv', 'Content-Length: 200000'],
-  ['PUT', 'kv', 'Transfer-Encoding: chunked'],
   ['POST', 'types/set', 'Content-Length: 200000'],
 ])(
   'a flow whose waiting bodies take much memory is refused the next in advance: %s %s, %s',
@@ -64,6 +63,18 @@ test.each([
     expect(await offer(http, method, `/v1/${area}/modest/k`, size)).toContain('HTTP/1.1 100');
   },
 );
+
+test('a chunked body is judged by the bytes that arrive, if its flow has a backlog', async () => {
+  const http = await startWithBacklog();
+  await expect.poll(() => offer(http, 'PUT', '/v1/kv/greedy/k', 'Content-Length: 200000')).toContain('HTTP/1.1 429');
+  const statusOf = async (bytes: number, end: string) => {
+    const head = requestBytes('PUT', '/v1/kv/greedy/k', ['Transfer-Encoding: chunked']);
+    return (await http.raw(`${head}${bytes.toString(16)}\r\n${'v'.repeat(bytes)}\r\n${end}`))[0]?.status;
+  };
+  expect(await statusOf(7, '0\r\n\r\n')).toBe(204);
+  expect(await statusOf(100_000, '0\r\n\r\n')).toBe(204);
+  expect(await statusOf(200_000, '')).toBe(429);
+});
 
 test('bodies that wait in a queue leave other clients the memory for pipelined requests', async () => {
   const http = await startWithBacklog();

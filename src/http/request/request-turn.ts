@@ -2,7 +2,7 @@ import type { Demand } from '../../serving/admission/demand.ts';
 import type { Grant } from '../../serving/admission/work.ts';
 import { SMALL_BYTES } from '../../serving/body-budget.ts';
 import type { HttpContext } from '../http-context.ts';
-import { ClientGone } from './request-body.ts';
+import { type BodyChecks, ClientGone } from './request-body.ts';
 import type { RequestContext } from './request-context.ts';
 
 /** The share of the memory for bodies from which a flow's queue takes no further large ones. */
@@ -33,17 +33,24 @@ async function waitForTurn(http: HttpContext, ctx: RequestContext, demand: Deman
   http.recheckPermission(ctx);
 }
 
-/** Call it before a body is read, so that one flow's queue cannot take all memory for bodies. Errors: `overloaded`. */
-export function checkBacklog(
+/**
+ * The check of a body that keeps one flow's queue from taking all memory for bodies. It decides as soon as the body's
+ * flow is known, which depends on its size.
+ */
+export function backlogCheck(
   { admission, options }: HttpContext,
-  { headers }: RequestContext,
   bucket: string,
   demandOf: (bucket: string, bytes: number) => Demand,
-): void {
-  // A chunked body may have any size.
-  const bytes = headers.transferEncoding === undefined ? Number(headers.contentLength ?? 0) : options.limits.bodyBytes;
-  if (bytes <= SMALL_BYTES) return;
-  const costOf = (share: number): number => demandOf(bucket, share * options.limits.bodyBytes).cost;
-  const costMax = { alone: costOf(BACKLOG_SHARE.alone), shared: costOf(BACKLOG_SHARE.shared) };
-  admission.checkBacklog(demandOf(bucket, bytes), costMax);
+): Required<BodyChecks>['checkLoad'] {
+  return (bytes, isFinal) => {
+    if (bytes <= SMALL_BYTES) return false;
+    const ofShare = (share: number): Demand => demandOf(bucket, share * options.limits.bodyBytes);
+    const demand = demandOf(bucket, bytes);
+    if (!isFinal && demand.kind !== ofShare(1).kind) return false;
+    admission.checkBacklog(demand, {
+      alone: ofShare(BACKLOG_SHARE.alone).cost,
+      shared: ofShare(BACKLOG_SHARE.shared).cost,
+    });
+    return true;
+  };
 }
