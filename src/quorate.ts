@@ -1,3 +1,4 @@
+/// <reference types="node" preserve="true" />
 /** The exports of the package `quorate`: the client, its error and helpers, and the types of all parameters and results. */
 
 export type {

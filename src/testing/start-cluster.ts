@@ -1,3 +1,4 @@
+/// <reference types="node" preserve="true" />
 /** The exports of `quorate/testing`: a cluster of real nodes for a program's tests. */
 import { rejectUnknown } from '../client/call-options.ts';
 import { QuorateClient } from '../client/quorate-client.ts';

@@ -154,7 +154,7 @@ it('has types for all entry points in CommonJS', () => {
 });
 
 function typeCheck(module: string, ...args: readonly string[]) {
-  const types = ['--types', 'node', '--typeRoots', join(root, 'node_modules/@types')];
+  const types = ['--typeRoots', join(root, 'node_modules/@types')];
   const options = ['--strict', '--noEmit', '--module', module, '--target', 'es2022', ...types, ...args];
   const { status, stdout } = spawnSync(join(root, 'node_modules/.bin/tsc'), options, { cwd: folder, encoding: 'utf8' });
   return { status, stdout };
