@@ -6,8 +6,8 @@ metadata:
 spec:
   accessModes: [ReadWriteOnce]
   resources:
-    # Eight backups, and a copy of the cluster while it is checked.
-    requests: { storage: 200Gi }
+    # Eight backups of three nodes with 10 GB each, and a copy of the cluster while it is checked.
+    requests: { storage: 300Gi }
 ---
 apiVersion: batch/v1
 kind: CronJob
@@ -20,6 +20,8 @@ spec:
     spec:
       # It has told somebody: another attempt would only take as long.
       backoffLimit: 0
+      # A job that hangs would keep all later ones from starting.
+      activeDeadlineSeconds: 21600
       template:
         spec:
           restartPolicy: Never
@@ -45,8 +47,9 @@ spec:
                 - { name: QUORATE_NODES, value: '[{ id: quorate-0, host: quorate-0.quorate }, { id: quorate-1, host: quorate-1.quorate }]' }
                 - { name: QUORATE_SECRET_FILE, value: /run/secrets/quorate/secret }
               resources:
+                # The check runs a copy of all three nodes.
                 requests: { cpu: 500m, memory: 1Gi }
-                limits: { memory: 4Gi }
+                limits: { memory: 6Gi }
               securityContext:
                 allowPrivilegeEscalation: false
                 readOnlyRootFilesystem: true

@@ -119,8 +119,8 @@ spec:
                  { id: quorate-1, host: quorate-1.quorate, processes: $(QUORATE_PROCESSES) },
                  { id: quorate-2, host: quorate-2.quorate, processes: $(QUORATE_PROCESSES) }]
             - { name: QUORATE_SECRET_FILE, value: /run/secrets/quorate/secret }
-            # The host names of the services, for certificates and browsers.
-            - { name: QUORATE_HOSTS, value: "[quorate, quorate-any, quorate.$(POD_NAMESPACE).svc, quorate-any.$(POD_NAMESPACE).svc]" }
+            # The names of the services and of this pod, for certificates and browsers. Change `cluster.local` if your domain differs.
+            - { name: QUORATE_HOSTS, value: "[quorate, quorate.$(POD_NAMESPACE), quorate.$(POD_NAMESPACE).svc, quorate.$(POD_NAMESPACE).svc.cluster.local, quorate-any, quorate-any.$(POD_NAMESPACE), quorate-any.$(POD_NAMESPACE).svc, quorate-any.$(POD_NAMESPACE).svc.cluster.local, $(QUORATE_HOST).$(POD_NAMESPACE), $(QUORATE_HOST).$(POD_NAMESPACE).svc.cluster.local]" }
             # Longer than Kubernetes needs to stop sending requests here.
             - { name: QUORATE_TIMEOUTS_DRAIN_NOTICE, value: 5s }
           ports:
@@ -149,7 +149,7 @@ spec:
               # Delivers this node's hints and transfers its leadership, in a minute at most.
               exec: { command: [quorate, drain] }
           resources:
-            # By the formula in docs/install.md: for three nodes with 10 million keys and 100 GB each.
+            # By the formula in docs/install.md: for three nodes with 10 million keys and 10 GB each.
             requests: { cpu: 500m, memory: 2Gi }
             limits: { memory: 2Gi }
           securityContext:
@@ -168,4 +168,5 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         resources:
+          # Twice those 10 GB, because a compaction copies the state file. The claim of kubernetes-backup.yaml must grow with it.
           requests: { storage: 20Gi }

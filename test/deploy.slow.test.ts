@@ -161,6 +161,15 @@ describe('kubernetes.yaml', () => {
     }
   });
 
+  it('has every DNS name of its services and pods in the certificates', () => {
+    const { hosts, nodes } = configOf(environmentOf(0));
+    const names = [...ofKind('Service').map(({ metadata }) => metadata.name), 'quorate-0.quorate'];
+    const forms = names.flatMap((name) =>
+      ['', '.shop', '.shop.svc', '.shop.svc.cluster.local'].map((end) => name + end),
+    );
+    expect([...hosts, nodes[0]?.host, nodes[0]?.announce?.host]).toEqual(expect.arrayContaining(forms));
+  });
+
   it('has ports, folders and times that fit', () => {
     const config = configOf(environmentOf(0));
     const { http, rpc, data } = nodeOf(config, `${metadata.name}-0`);
@@ -213,6 +222,18 @@ describe('kubernetes-backup.yaml', () => {
     const [node] = set.spec.template.spec.containers;
     expect(cluster).toBe(node.env.find(({ name }: Manifest) => name === 'QUORATE_CLUSTER').value);
     for (const { id, host } of nodes) expect(host).toBe(`${id}.${set.spec.serviceName}`);
+  });
+
+  it('has room for the backups of half-full nodes and for their copy, and ends before the next run', () => {
+    const [{ spec: set }] = manifestsIn('deploy/kubernetes.yaml').filter(({ kind }) => kind === 'StatefulSet');
+    const gibOf = (quantity: string): number => Number(/^(\d+)Gi$/.exec(quantity)?.[1]);
+    const storageOf = ({ spec }: Manifest): number => gibOf(spec.resources.requests.storage);
+    const clusterGib = (set.replicas * storageOf(set.volumeClaimTemplates[0])) / 2;
+    // Seven are kept, one is made, and one is restored.
+    expect(storageOf(manifests[0])).toBeGreaterThanOrEqual(9 * clusterGib);
+    const nodeGib = gibOf(set.template.spec.containers[0].resources.limits.memory);
+    expect(gibOf(container.resources.limits.memory)).toBeGreaterThanOrEqual(set.replicas * nodeGib);
+    expect(job.spec.jobTemplate.spec.activeDeadlineSeconds).toBeLessThan(24 * 3600);
   });
 });
 
