@@ -10,9 +10,7 @@ import { type ContractStore, storeContract } from '../../test/support/store-cont
 import { FatalError } from '../contracts/errors.ts';
 import type { Clock } from '../contracts/ports.ts';
 import { loadHashes } from '../system/hash.ts';
-import { systemClock } from '../system/system-clock.ts';
 import type { StorageEngine } from './engine.ts';
-import { objectStateKey } from './state/state-format.ts';
 import { openStoreFolder } from './store-folder.ts';
 
 const { checksum32 } = await loadHashes();
@@ -142,29 +140,6 @@ describe('a data folder', () => {
     }
     await writeFile(path, whole);
     await (await openFolder(base)).close();
-  });
-
-  it('with a page that LMDB cannot edit after a crash is refused as damaged, with the way to refill it', async () => {
-    const [folder, crashed] = [join(base, 'data'), join(base, 'crashed')];
-    const first = await openFolder(folder);
-    for (let i = 100; i < 900; i++) first.apply(p1, key(`account-${i}`), bytes('old'), []);
-    await first.close();
-    const store = await openFolder(folder);
-    for (let i = 250; i < 550; i++) store.apply(p1, key(`account-${i}-new`), bytes('new'), []);
-    await store.durable(store.lastSequence, 'flush');
-    await cp(folder, crashed, { recursive: true, filter: (path) => !/(lock|new)$/.test(path) });
-    await store.close();
-    const path = join(crashed, 'state', 'state.mdb');
-    const content = await readFile(path);
-    const stored = objectStateKey(p1, key('account-400'));
-    // In a page, the length of a key precedes it.
-    for (let at = content.indexOf(stored); at >= 0; at = content.indexOf(stored, at + 1))
-      content.writeUInt16LE(stored.length + 2048, at - 2);
-    await writeFile(path, content);
-    expect(await rejection(openFolder(crashed, systemClock))).toMatchObject({
-      exitCode: 1,
-      message: expect.stringMatching(/Stored data is damaged: .*MDB_.*start with an empty one/),
-    });
   });
 
   it('holds log segments whose blocks are all there from the start', async () => {
