@@ -21,7 +21,10 @@ export interface LogSegment {
   readonly name: string;
   /** Returns a copy of exactly `length` bytes. */
   read(offset: number, length: number): Promise<Uint8Array>;
-  /** Resolves when the operating system has the bytes. They must not change until then. */
+  /**
+   * Writes at the end of the log, one call at a time: what follows the bytes may become zeros. Resolves when the
+   * operating system has them. They must not change until then.
+   */
   write(offset: number, bytes: Uint8Array): Promise<void>;
   /** Resolves when everything that was written before the call survives a power cut. */
   sync(): Promise<void>;

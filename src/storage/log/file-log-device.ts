@@ -1,9 +1,10 @@
-import { fdatasync, write, writeSync } from 'node:fs';
+import { fdatasync, writev, writevSync } from 'node:fs';
 import { type FileHandle, mkdir, open, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { LogDevice, LogSegment } from '../devices.ts';
 import { checkSpace, isNoSpace, namesIn, syncFolder, writeContent, writeZeros } from '../disk.ts';
+import { pageStart, unwritten, WholePages } from './whole-pages.ts';
 
 /** The log as numbered files in one folder, such as `0000000000000001.log`. Unfinished ones end in `.new`. */
 export class FileLogDevice implements LogDevice {
@@ -83,6 +84,8 @@ export async function hasLoggedChanges(folder: string): Promise<boolean> {
 }
 
 class FileLogSegment implements LogSegment {
+  private pages: WholePages;
+
   constructor(
     private readonly folder: string,
     public number: number,
@@ -90,6 +93,7 @@ class FileLogSegment implements LogSegment {
     private file: FileHandle,
     private readonly opened: Set<FileLogSegment>,
   ) {
+    this.pages = new WholePages(bytes);
     opened.add(this);
   }
 
@@ -110,11 +114,14 @@ class FileLogSegment implements LogSegment {
 
   /** Writes a small group synchronously: 3 us to the page cache, against 50 us of CPU for another thread. */
   async write(offset: number, bytes: Uint8Array): Promise<void> {
-    let done = bytes.length <= SYNCHRONOUS_BYTES ? writeSync(this.file.fd, bytes, 0, bytes.length, offset) : 0;
-    while (done < bytes.length) {
-      const { bytesWritten } = await writeAt(this.file.fd, bytes, done, bytes.length - done, offset + done);
-      done += bytesWritten;
-    }
+    const start = pageStart(offset);
+    // Only once, if a start continues the log in the middle of a segment.
+    if (!this.pages.knowsBytesBefore(offset)) this.pages.onWritten(start, await this.read(start, offset - start));
+    const pieces = this.pages.around(offset, bytes);
+    let done = bytes.length <= SYNCHRONOUS_BYTES ? writevSync(this.file.fd, pieces, start) : 0;
+    for (let left = unwritten(pieces, done); left.length > 0; left = unwritten(pieces, done))
+      done += (await writeAt(this.file.fd, left, start + done)).bytesWritten;
+    this.pages.onWritten(offset, bytes);
   }
 
   /** Flushes the data alone (fdatasync): blocks and length are on disk since the segment was created. */
@@ -125,6 +132,7 @@ class FileLogSegment implements LogSegment {
   /** On a full disk it writes in place, which fails if a block is bad. */
   async renew(content: Uint8Array): Promise<void> {
     const { file: old, folder, number } = this;
+    this.pages = new WholePages(this.bytes);
     try {
       this.file = await createFile(folder, number, content.length, (created) => writeContent(created, content));
       await old.close();
@@ -153,7 +161,7 @@ class FileLogSegment implements LogSegment {
 }
 
 // The promises of a file handle take twice the processor time.
-const writeAt = promisify(write);
+const writeAt = promisify(writev);
 const flushData = promisify(fdatasync);
 
 const NEW = '.new';
