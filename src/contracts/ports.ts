@@ -309,6 +309,8 @@ export interface Store {
 export interface LostKeys {
   /** Those found so far. The store does not know their keys. No set is empty. */
   readonly byPartition: ReadonlyMap<Partition, ReadonlySet<Fingerprint>>;
+  /** The partitions that have objects in the state table, or should have. */
+  readonly storedPartitions: readonly Partition[];
   /** How often a partition was found to lack objects, since the store began to open. */
   readonly detected: number;
   /**

@@ -39,7 +39,8 @@ interface Search {
  */
 export class LostKeySearch {
   private readonly searches = new Map<Partition, Search>();
-  private held: readonly Partition[] = [];
+  /** As of the last run. Undefined before the first. */
+  private held: readonly Partition[] | undefined;
 
   constructor(private readonly deps: LostKeySearchDeps) {}
 
@@ -60,12 +61,15 @@ export class LostKeySearch {
     }
   }
 
-  /** A drop removes only the records that it finds, and no scan visits the partition afterwards. */
+  /**
+   * A drop removes only the records that it finds, and no scan visits the partition afterwards. The last process may have
+   * ended before it had forgotten the others, so the first run verifies all that is left of dropped partitions.
+   */
   private async verifyDropped(): Promise<void> {
     const { self, store, pacer, currentView, isStopped } = this.deps;
     const view = currentView();
     if (view === undefined) return;
-    const dropped = this.held.filter((partition) => !view.holds(self, partition));
+    const dropped = (this.held ?? store.lostKeys.storedPartitions).filter((partition) => !view.holds(self, partition));
     this.held = view.partitionsHeldBy(self);
     for (const partition of dropped) {
       const [steps, job] = [store.lostKeys.verify(partition, 'a drop'), pacer.job()];

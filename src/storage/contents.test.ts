@@ -201,6 +201,22 @@ describe('an object that the disk loses (loss-is-noticed)', () => {
     expect((await reopened(world)).store.lostKeys.byPartition.size).toBe(0);
   });
 
+  it.each(['stays idle', 'closes'])('stays forgotten after a restart, if the store %s', async (next) => {
+    const world = await filled();
+    const { store, clock } = world;
+    const idle = async (): Promise<void> => {
+      clock.advance(CHECKPOINT_DELAY_MS);
+      await turn();
+    };
+    lose(world, A3);
+    expect(() => store.read(p1, A3)).toThrow('lost a record');
+    await idle();
+    expect(store.lostKeys.forget(p1, fingerprintOf(A3))).toBe(true);
+    await (next === 'closes' ? store.close() : idle());
+    const { store: restarted } = await reopened(world);
+    expect([restarted.read(p1, A3), restarted.stats().objects]).toEqual([undefined, 10]);
+  });
+
   it('is found without a read of it', async () => {
     const world = await filled();
     lose(world, A3);

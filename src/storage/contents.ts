@@ -305,9 +305,9 @@ export class Contents {
     if (outline !== undefined) active.putOutline(partition, key, outline);
   }
 
-  /** Whether outlines or corrected counts wait for a checkpoint. The log has neither. */
+  /** Whether outlines, corrected counts or forgotten objects wait for a checkpoint. The log has none of them. */
   get hasUnlogged(): boolean {
-    return this.active.outlines.size > 0 || this.buckets.hasCorrections;
+    return this.active.outlines.size > 0 || this.buckets.hasCorrections || this.written.hasChanges;
   }
 
   meta(key: string): Uint8Array | undefined {

@@ -55,9 +55,12 @@ export class StorageEngine implements Store, WatchedStore {
     private readonly repair: TableRepair,
     private logged: readonly LoggedWrite[],
   ) {
-    contents.lost.listen((partition) => {
-      settings.logger.error({ partition }, RECORDS_LOST);
-      this.repairSoon();
+    contents.lost.listen({
+      onFault: (partition) => {
+        settings.logger.error({ partition }, RECORDS_LOST);
+        this.repairSoon();
+      },
+      onForgotten: () => this.checkpointUnlogged(),
     });
     for (const partition of contents.lost.byPartition.keys()) settings.logger.error({ partition }, RECORDS_LOST);
   }
@@ -134,9 +137,12 @@ export class StorageEngine implements Store, WatchedStore {
 
   recount(partition: Partition): Recount | undefined {
     if (!this.hasSpaceForUnlogged) return undefined;
-    return this.contents.buckets.recount(partition, () => {
-      if (this.failure === undefined && this.closing === undefined) this.checkpointLater();
-    });
+    return this.contents.buckets.recount(partition, () => this.checkpointUnlogged());
+  }
+
+  /** For what the log does not have: an idle store would never write it. */
+  private checkpointUnlogged(): void {
+    if (this.failure === undefined && this.closing === undefined) this.checkpointLater();
   }
 
   needsRecount(partition: Partition): boolean {

@@ -25,6 +25,13 @@ import { fingerprintIn, KeyDigest, type KeyMark, markOf } from './key-set.ts';
 import { KEYS_PER_STEP, type PendingKeys, type RangeReader } from './range-digests.ts';
 import type { WrittenKeys } from './written-keys.ts';
 
+interface LossListener {
+  /** A new fault was found. */
+  readonly onFault: (partition: Partition) => void;
+  /** A lost object counts as absent now. The log does not say so: only a checkpoint makes that last. */
+  readonly onForgotten: () => void;
+}
+
 export interface LostKeysDeps {
   readonly table: CheckedTable;
   readonly written: WrittenKeys;
@@ -42,14 +49,19 @@ export class LostKeyFinder implements LostKeys {
   needsRepair = false;
   /** Whether a search has missed keys that are in the table. */
   hasHiddenKeys = false;
-  private listener: ((partition: Partition) => void) | undefined;
+  private listener: LossListener | undefined;
 
   constructor(private readonly deps: LostKeysDeps) {
     this.detected = deps.written.vanished.size;
   }
 
-  /** Sets the one listener, which hears of each new fault. */
-  listen(listener: (partition: Partition) => void): void {
+  get storedPartitions(): readonly Partition[] {
+    const { written } = this.deps;
+    return [...written.partitions].filter((partition) => written.countIn(partition) > 0);
+  }
+
+  /** Sets the one listener. */
+  listen(listener: LossListener): void {
     this.listener = listener;
   }
 
@@ -89,7 +101,7 @@ export class LostKeyFinder implements LostKeys {
       this.hasHiddenKeys = true;
       this.needsRepair = true;
       this.detected++;
-      this.listener?.(partition);
+      this.listener?.onFault(partition);
     }
     throw new StoreError('storage-failed', `Stored data is damaged: keys are out of order (partition ${partition}).`);
   }
@@ -155,6 +167,7 @@ export class LostKeyFinder implements LostKeys {
     const isApart = written.has(partition, markOf(fingerprint, true));
     written.forget(partition, markOf(fingerprint, isApart));
     onForgotten(partition);
+    this.listener?.onForgotten();
     return true;
   }
 
@@ -200,7 +213,7 @@ export class LostKeyFinder implements LostKeys {
     if (isNew) this.detected++;
     if (isNew || (!this.needsRepair && (hasMisnamed || !isOrdered))) {
       this.needsRepair = true;
-      this.listener?.(partition);
+      this.listener?.onFault(partition);
     }
     return isOrdered;
   }

@@ -176,6 +176,11 @@ export class WrittenKeys {
     this.ranges.delete(partition);
   }
 
+  /** Whether marks have changed since the last call of {@link WrittenKeys.writes}. */
+  get hasChanges(): boolean {
+    return this.changed.size > 0;
+  }
+
   /** They are kept up to date until they are dropped. Each job has its own, so that none undoes another's steps. */
   rangesOf(partition: Partition, job: string): RangeDigests {
     const byJob = memoized(this.ranges, partition, () => new Map<string, RangeDigests>());

@@ -14,6 +14,16 @@ export const PLANS = 'test/simulator/plans';
 /** Schedules are saved instead of seeds, because a seed draws another schedule once the generator changes. */
 export const PRODUCT_FAULTS: readonly NamedRun[] = [
   {
+    name: 'A node rebuilt its state file and restarted, and kept the fingerprint of a lost record of a dropped partition.',
+    file: '1829359754.json.gz',
+    failsOn: 'edfd832d',
+  },
+  {
+    name: 'A node restarted soon after it had dropped a partition, and never looked for its lost record again.',
+    file: '1829360934.json.gz',
+    failsOn: 'edfd832d',
+  },
+  {
     name: 'A delivered hint left its expiry in the index, because the node had a later touch of the same value.',
     file: '992187246.json.gz',
     failsOn: '67f493ee',
