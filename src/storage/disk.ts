@@ -83,13 +83,12 @@ export async function namesIn(folder: string): Promise<readonly string[]> {
   }
 }
 
-/** Creates a folder and its missing parents, so that they survive a power cut. Returns whether it is new. */
-export async function makeFolder(folder: string): Promise<boolean> {
+/** Creates a folder and its missing parents, so that they survive a power cut. */
+export async function makeFolder(folder: string): Promise<void> {
   const path = resolve(folder);
   const first = await mkdir(path, { recursive: true });
-  if (first === undefined) return false;
+  if (first === undefined) return;
   for (let made = path; made.length >= first.length; made = dirname(made)) await syncFolder(dirname(made));
-  return true;
 }
 
 /** Allocates the blocks from `start` to `end` by writing zeros. If it fails, some are written. */

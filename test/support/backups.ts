@@ -1,6 +1,6 @@
 /** Test helpers for backups. */
 
-import { BackupTable } from '../../src/features/backups/backup-table.ts';
+import { BackupReader } from '../../src/features/backups/backup-reader.ts';
 import { foundBackup, receiveBackup, restoreBackup, type Step } from '../../src/features/backups/backup-transfer.ts';
 import { mergeBackups } from '../../src/features/backups/merged-backups.ts';
 import { type FoundBackup, restoredCluster } from '../../src/features/backups/restored-cluster.ts';
@@ -21,7 +21,7 @@ export async function backupOf(cluster: InProcessCluster, id: string, received: 
   const state = new MemoryStateTable();
   const { frames } = cluster.node(id).backups.begin();
   await cluster.settle(receiveBackup(frames, state, checksum32, { received, readBack: atOnce }));
-  const found = foundBackup(new BackupTable(state, checksum32));
+  const found = foundBackup(BackupReader.ofTable(state, checksum32));
   if (found === undefined) throw new Error('the copy is no backup');
   return { state, ...found };
 }
@@ -31,7 +31,7 @@ export async function restoreTo(cluster: InProcessCluster, backup: TakenBackup):
   const { checksum32 } = await loadHashes();
   const { node } = backup.identity;
   cluster.wipe(node);
-  const source = new BackupTable(backup.state, checksum32);
+  const source = BackupReader.ofTable(backup.state, checksum32);
   await restoreBackup(source, backup, cluster.disk(node).state, checksum32, atOnce);
 }
 
@@ -47,7 +47,11 @@ export async function restoreFolders(
   const plan = restoredCluster(backups, systemRandom(), { partitions });
   const restored = backups.map((backup) => {
     const { node } = backup.identity;
-    return { ...backup, source: new BackupTable(backup.state, hashes.checksum32), target: cluster.disk(node).state };
+    return {
+      ...backup,
+      source: BackupReader.ofTable(backup.state, hashes.checksum32),
+      target: cluster.disk(node).state,
+    };
   });
   await mergeBackups(restored, plan, hashes, atOnce);
 }

@@ -1,21 +1,18 @@
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { FatalError } from '../../contracts/errors.ts';
 import { nodesNamed } from '../../core/cluster/processes.ts';
-import { BackupTable } from '../../features/backups/backup-table.ts';
-import { foundBackup, restoreBackup } from '../../features/backups/backup-transfer.ts';
+import { restoreBackup } from '../../features/backups/backup-transfer.ts';
 import { mergeBackups, type RestoreHashes } from '../../features/backups/merged-backups.ts';
-import { type FoundBackup, restoredCluster } from '../../features/backups/restored-cluster.ts';
-import type { Checksum32, StateTable } from '../../storage/devices.ts';
-import { namesIn } from '../../storage/disk.ts';
-import { hasLoggedChanges } from '../../storage/log/file-log-device.ts';
-import { isUnfinished, makeStateFolders, openStateFolder, requireFinished } from '../../storage/state/state-folders.ts';
+import { restoredCluster } from '../../features/backups/restored-cluster.ts';
+import type { Checksum32 } from '../../storage/devices.ts';
+import { makeStateFolders } from '../../storage/state/state-folders.ts';
 import { loadHashes } from '../../system/hash.ts';
 import { systemRandom } from '../../system/system-random.ts';
 import { EXIT } from '../exit-codes.ts';
 import { interruptible, type TrackProgress } from '../interruptible.ts';
 import { readableCount } from '../progress.ts';
 import { print, say } from '../terminal.ts';
+import { type OpenBackup, openBackups } from './open-backups.ts';
 import { restoredTokensNotice } from './restored-tokens.ts';
 
 export interface RestoreOptions {
@@ -25,13 +22,7 @@ export interface RestoreOptions {
   readonly withoutTokens?: boolean;
 }
 
-interface OpenBackup extends FoundBackup {
-  readonly state: StateTable;
-  readonly copy: BackupTable;
-}
-
 const ONE_BACKUP = '--data takes one backup: expected --new-cluster FOLDER for several';
-const DATA_FOLDER = 'the data folder of a node, not a backup';
 
 /** Creates data folders from backups. Returns the exit code. Errors: FatalError. */
 export async function restore(
@@ -49,8 +40,7 @@ export async function restore(
   const { checksum32 } = hashes;
   const backups: OpenBackup[] = [];
   try {
-    for (const folder of folders)
-      for (const inner of await backupsIn(folder)) backups.push(await openBackup(inner, checksum32));
+    for (const folder of folders) for await (const backup of openBackups(folder, checksum32)) backups.push(backup);
     await interruptible((_, track) =>
       newCluster === undefined
         ? restoreNode(backups, data ?? '', checksum32, track)
@@ -58,36 +48,8 @@ export async function restore(
     );
     return EXIT.ok;
   } finally {
-    for (const { state } of backups) await state.close();
+    for (const { close } of backups) close();
   }
-}
-
-const hasState = (folder: string): boolean => existsSync(join(folder, 'state', 'state.mdb'));
-
-/** The backup of a machine has a folder for each process. */
-async function backupsIn(folder: string): Promise<readonly string[]> {
-  if (hasState(folder) || (await isUnfinished(folder))) return [folder];
-  const inner = (await namesIn(folder)).map((name) => join(folder, name));
-  for (const one of inner) if (hasState(one) || (await isUnfinished(one))) return inner;
-  return [folder];
-}
-
-/** Errors: FatalError (2), if it is not a complete backup. */
-async function openBackup(folder: string, checksum32: Checksum32): Promise<OpenBackup> {
-  const rejection = (reason: string) =>
-    new FatalError(`${folder} is ${reason}: expected a folder that \`quorate backup\` created`, EXIT.usage);
-  await requireFinished(folder);
-  // Checked first, because opening a state folder creates it.
-  if (!hasState(folder)) throw rejection('not a backup');
-  // If a node was started on a backup, the state file is marked as a backup until the first checkpoint. But the node's
-  // changes are only in its log, which a restore would ignore.
-  if (await hasLoggedChanges(join(folder, 'log'))) throw rejection(DATA_FOLDER);
-  const state = await openStateFolder(folder);
-  const copy = new BackupTable(state, checksum32);
-  const found = foundBackup(copy);
-  if (found !== undefined) return { state, copy, ...found };
-  await state.close();
-  throw rejection(DATA_FOLDER);
 }
 
 /** Restores one node into `data`, or the processes of a machine into `data`, `data.2` and so on. */
@@ -114,7 +76,7 @@ async function restoreNode(
   await makeStateFolders(backups.map(folderOf), async (states) => {
     for (const [index, backup] of backups.entries()) {
       const [state, step] = [states[index], track(`${folderOf(backup)}: objects restored`, backup.metadata.objects)];
-      if (state !== undefined) await restoreBackup(backup.copy, backup, state, checksum32, step);
+      if (state !== undefined) await restoreBackup(backup.source, backup, state, checksum32, step);
     }
   });
   await print(`${backups.map((backup) => describe(backup, folderOf(backup))).join('\n')}
@@ -136,9 +98,9 @@ async function restoreCluster(
   const total = Math.max(...backups.map(({ metadata }) => metadata.objects));
   const step = track(`${parent}: objects restored`, total);
   await makeStateFolders(folders, (states) => {
-    const copies = backups.flatMap(({ copy, identity, metadata }, i) => {
+    const copies = backups.flatMap(({ source, identity, metadata }, i) => {
       const target = states[i];
-      return target === undefined ? [] : [{ identity, metadata, source: copy, target }];
+      return target === undefined ? [] : [{ identity, metadata, source, target }];
     });
     return mergeBackups(copies, plan, hashes, step);
   });

@@ -1,4 +1,3 @@
-import { FatalError, StoreError } from '../../contracts/errors.ts';
 import type { MetaChange } from '../../contracts/ports.ts';
 import { DecodeError } from '../../core/bytes.ts';
 import { decodeContainer } from '../../core/causality/container.ts';
@@ -9,26 +8,22 @@ import { decodeHint, HINTS } from '../../replica/hints/hint-format.ts';
 import type { Checksum32, StateEntry, StateTable, StateWrite } from '../../storage/devices.ts';
 import type { LogRecord } from '../../storage/log/log-format.ts';
 import {
-  type Bounds,
   CheckedTable,
   clockKey,
   clockValue,
-  EVERYTHING,
-  keyAfter,
   metaStateKey,
   objectStateKey,
   parseStateKey,
   readClock,
 } from '../../storage/state/state-format.ts';
+import { damagedBackup, readable } from './backup-reader.ts';
 import type { BackupTotals } from './backup-stream.ts';
 
 const BATCH_ENTRIES = 8192;
 const BATCH_BYTES = 8 << 20;
-const ENTRIES_PER_STEP = 500;
-const STEP_BYTES = 4 << 20;
 
 /**
- * A state table that is being written as a copy of another node's or folder's, or read as one. It has no other user.
+ * A state table that is being written as a copy of another node's or folder's. It has no other user.
  *
  * The copy is compact: entries that arrive in key order fill their B+ tree pages, and no page is left over from earlier
  * data.
@@ -84,35 +79,6 @@ export class BackupTable {
     if (batch.length > 0) await this.state.write(batch);
   }
 
-  /** Errors: FatalError, if the record is damaged. */
-  meta(key: string): Uint8Array | undefined {
-    return readable(() => this.table.get(metaStateKey(key), `record ${key}`));
-  }
-
-  /** All entries in key order, a batch per event-loop tick. Errors: FatalError, if one is damaged. */
-  *entries(): Generator<readonly StateEntry[], void> {
-    const [start, end] = EVERYTHING;
-    for (let from = start; ; ) {
-      const found = readable(() => this.step([from, end]));
-      const last = found.at(-1);
-      if (last === undefined) return;
-      yield found;
-      from = keyAfter(last.key);
-    }
-  }
-
-  private step(bounds: Bounds): readonly StateEntry[] {
-    const found: StateEntry[] = [];
-    let bytes = 0;
-    for (const { key, value } of this.table.range(bounds, 'a backup')) {
-      if (value === undefined) throw damagedBackup('a checksum does not match');
-      found.push({ key, value });
-      bytes += value.length;
-      if (found.length === ENTRIES_PER_STEP || bytes >= STEP_BYTES) break;
-    }
-    return found;
-  }
-
   private put(key: Uint8Array, value: Uint8Array | undefined): void {
     const isLast = value !== undefined && Buffer.compare(key, this.lastKey) > 0;
     if (isLast) this.lastKey = key;
@@ -130,12 +96,15 @@ export class BackupVerifier implements BackupTotals {
   highestGrant = 0;
   private readonly clocks = new Map<Partition, DotSet>();
 
+  /** `name`: what errors call the backup. */
+  constructor(private readonly name: string) {}
+
   /**
    * False for an object of a partition without a clock: the node was dropping that replica, beginning with the clock,
    * because other nodes have all of it. Such leftovers must not be restored. Errors: FatalError.
    */
   take({ key, value }: StateEntry): boolean {
-    return readable(() => this.verify(key, value));
+    return readable(this.name, () => this.verify(key, value));
   }
 
   clockOf(partition: Partition): DotSet {
@@ -154,7 +123,7 @@ export class BackupVerifier implements BackupTotals {
       this.objects++;
       const { siblings, context } = decodeContainer(value);
       if (!siblings.every(({ dot }) => hasDot(causalClock, dot)))
-        throw damagedBackup(`the clock of partition ${parsed.partition} does not cover a stored write`);
+        throw damagedBackup(this.name, `the clock of partition ${parsed.partition} does not cover a stored write`);
       this.noteIncarnations(context);
     } else if (parsed.kind === 'meta' && parsed.key.startsWith(HINTS)) {
       const { dots, container } = decodeHint(value).writes;
@@ -167,14 +136,3 @@ export class BackupVerifier implements BackupTotals {
     for (const { actor } of dots) this.highestGrant = Math.max(this.highestGrant, actorIncarnation(actor));
   }
 }
-
-function readable<T>(read: () => T): T {
-  try {
-    return read();
-  } catch (error) {
-    if (error instanceof StoreError || error instanceof DecodeError) throw damagedBackup(error.message);
-    throw error;
-  }
-}
-
-export const damagedBackup = (what: string): FatalError => new FatalError(`the backup is damaged: ${what}`);

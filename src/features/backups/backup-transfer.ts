@@ -5,6 +5,7 @@ import { DecodeError } from '../../core/bytes.ts';
 import { CatchUp } from '../../membership/joining/catch-up.ts';
 import { BACKUP, storedIdentity } from '../../membership/joining/data-folder.ts';
 import type { Checksum32, StateEntry, StateTable } from '../../storage/devices.ts';
+import { BackupReader, damagedBackup } from './backup-reader.ts';
 import {
   type BackupMetadata,
   type BackupTotals,
@@ -14,7 +15,7 @@ import {
   endOf,
   framesIn,
 } from './backup-stream.ts';
-import { BackupTable, BackupVerifier, damagedBackup } from './backup-table.ts';
+import { BackupTable, BackupVerifier } from './backup-table.ts';
 import type { FoundBackup } from './restored-cluster.ts';
 
 /** Awaited after each step, with the objects so far. It may report progress, yield, or abort by throwing. */
@@ -30,7 +31,7 @@ export async function receiveBackup(
   const table = new BackupTable(state, checksum32);
   const marks = await received(chunks, table, checksum32, steps.received);
   await table.flush();
-  const { objects, highestGrant } = await readThrough(table, steps.readBack);
+  const { objects, highestGrant } = await readThrough(BackupReader.ofTable(state, checksum32), steps.readBack);
   const sent = marks.find(({ key }) => key === BACKUP)?.value ?? new Uint8Array(0);
   const metadata = { ...decodeMetadata(sent), objects, highestGrant };
   table.putMeta([...marks, { key: BACKUP, value: encodeMetadata(metadata) }]);
@@ -62,9 +63,9 @@ async function received(
 }
 
 /** Undefined if the copy is not a backup. Errors: FatalError (2), for one that this release cannot read. */
-export function foundBackup(table: BackupTable): FoundBackup | undefined {
-  const mark = table.meta(BACKUP);
-  const identity = storedIdentity(table);
+export function foundBackup(source: BackupReader): FoundBackup | undefined {
+  const mark = source.meta(BACKUP);
+  const identity = storedIdentity(source);
   if (mark === undefined || identity === undefined || RESTORED.equals(mark)) return undefined;
   const metadata = decodeMetadata(mark);
   // A folder from `restore --new-cluster` keeps the mark of its backup. Its new cluster id shows that it is not one.
@@ -77,30 +78,31 @@ const RESTORED = pack('restored');
 
 /** Copies a backup to an empty table, and verifies every record on the way. Errors: FatalError, if it is damaged. */
 export async function restoreBackup(
-  source: BackupTable,
+  source: BackupReader,
   backup: FoundBackup,
   state: StateTable,
   checksum32: Checksum32,
   step: Step,
 ): Promise<void> {
   const table = new BackupTable(state, checksum32);
-  requireComplete(await readThrough(source, step, (entries) => table.takeEntries(entries)), backup);
+  requireComplete(source, await readThrough(source, step, (entries) => table.takeEntries(entries)), backup);
   table.putMeta([{ key: BACKUP, value: RESTORED }, CatchUp.ofBackup(backup.metadata.copiedIn)]);
   await table.flush();
 }
 
 /** Compares the totals of reading the backup with its metadata. Errors: FatalError, if objects are missing. */
-export function requireComplete({ objects }: BackupTotals, { metadata }: FoundBackup): void {
-  if (objects !== metadata.objects) throw damagedBackup(`it has ${objects} objects, expected ${metadata.objects}`);
+export function requireComplete({ name }: BackupReader, { objects }: BackupTotals, { metadata }: FoundBackup): void {
+  if (objects !== metadata.objects)
+    throw damagedBackup(name, `it has ${objects} objects, expected ${metadata.objects}`);
 }
 
 async function readThrough(
-  table: BackupTable,
+  source: BackupReader,
   step: Step,
   take: (entries: readonly StateEntry[]) => Promise<void> = () => Promise.resolve(),
 ): Promise<BackupTotals> {
-  const check = new BackupVerifier();
-  for (const entries of table.entries()) {
+  const check = new BackupVerifier(source.name);
+  for (const entries of source.entries()) {
     await take(entries.filter((entry) => check.take(entry)));
     await step(check.objects);
   }

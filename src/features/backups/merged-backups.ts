@@ -22,13 +22,14 @@ import { decodeHint, encodeHint, HINTS, parseHintKey } from '../../replica/hints
 import type { Checksum32, StateEntry, StateTable } from '../../storage/devices.ts';
 import { clockValue, parseStateKey } from '../../storage/state/state-format.ts';
 import type { Hashes } from '../../system/hash.ts';
+import type { BackupReader } from './backup-reader.ts';
 import { BackupTable, BackupVerifier } from './backup-table.ts';
 import { requireComplete, type Step } from './backup-transfer.ts';
 import type { FoundBackup, RestoredCluster } from './restored-cluster.ts';
 import { SplitPartitions } from './split-partitions.ts';
 
 export interface RestoredFolder extends FoundBackup {
-  readonly source: BackupTable;
+  readonly source: BackupReader;
   readonly target: StateTable;
 }
 
@@ -135,13 +136,13 @@ function joined(copies: readonly Copy[]): Container {
     .reduce(merge, EMPTY_CONTAINER);
 }
 
-function* eachEntryOf(table: BackupTable): Generator<StateEntry, undefined> {
-  for (const entries of table.entries()) yield* entries;
+function* eachEntryOf(source: BackupReader): Generator<StateEntry, undefined> {
+  for (const entries of source.entries()) yield* entries;
 }
 
 /** One backup in the merge: a cursor over its entries, and the table to which it is restored. */
 class MergeInput {
-  readonly check = new BackupVerifier();
+  readonly check: BackupVerifier;
   /** The next entry of the backup; undefined at its end. */
   next: StateEntry | undefined;
   readonly target: BackupTable;
@@ -159,6 +160,7 @@ class MergeInput {
     const { hints, partitions } = folder.metadata.copiedIn;
     this.deletedInHints = bucketsDeletedSince(plan.state, hints);
     this.deletedInPartitions = partitions.map((since) => bucketsDeletedSince(plan.state, since));
+    this.check = new BackupVerifier(folder.source.name);
     this.target = new BackupTable(folder.target, checksum32);
     this.entries = eachEntryOf(folder.source);
     this.next = this.entries.next().value;
@@ -199,7 +201,7 @@ class MergeInput {
   }
 
   async finish(): Promise<void> {
-    requireComplete(this.check, this.folder);
+    requireComplete(this.folder.source, this.check, this.folder);
     this.target.putMeta(this.plan.changes.get(this.folder.identity.node) ?? []);
     await this.target.flush();
   }

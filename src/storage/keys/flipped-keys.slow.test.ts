@@ -13,7 +13,7 @@ import { fingerprintOf } from '../../core/key-fingerprint.ts';
 import { ASCENDING, DESCENDING } from '../../core/key-order.ts';
 import { loadHashes } from '../../system/hash.ts';
 import type { StorageEngine } from '../engine.ts';
-import { openStateFolder } from '../state/state-folders.ts';
+import { LmdbStateTable } from '../state/lmdb-state-table.ts';
 import { countKey, countValue, EVERYTHING, marksKey, metaStateKey, objectStateKey } from '../state/state-format.ts';
 import { openStoreFolder } from '../store-folder.ts';
 
@@ -180,7 +180,7 @@ it.each([700, 701, 702, 703, 704, 705])('a write beside the flipped key %i leave
   await open();
   for (const one of [key(`account-0${i - 2}-c`), name(i + 1)]) store.apply(p1, one, value(-1), []);
   await close();
-  const table = await openStateFolder(folder);
+  const table = await LmdbStateTable.open(join(folder, 'state'), false, 0);
   const stateKey = objectStateKey(p1, name(i + 1));
   const copies = [...table.keys(...EVERYTHING)].filter((one) => stateKey.equals(one)).length;
   await table.close();

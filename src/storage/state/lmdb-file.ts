@@ -7,6 +7,7 @@
  * value is outside the tree, in contiguous overflow pages.
  */
 import { type FileHandle, open, rm, stat } from 'node:fs/promises';
+import { DecodeError } from '../../core/bytes.ts';
 import type { StateWrite } from '../devices.ts';
 
 export interface PageCounts {
@@ -99,6 +100,8 @@ const MARGIN = 16;
 const MAGIC_AT = 24;
 const MAGIC = 0xbeefc0de;
 const PAGE_SIZE_AT = 48;
+const FREE_ROOT_AT = 88;
+const ENTRIES_AT = 128;
 const ROOT_AT = 136;
 const LAST_PAGE_AT = 144;
 const TRANSACTION_AT = 152;
@@ -157,12 +160,36 @@ export async function rootOf(file: FileHandle): Promise<Root> {
 
 export const pageBytesOf = (meta: Buffer): number => meta.readUInt32LE(PAGE_SIZE_AT);
 
-/** Chooses between the two meta pages. */
 export function latestRoot(first: Buffer, second: Buffer): Root {
-  const meta = first.readBigUInt64LE(TRANSACTION_AT) > second.readBigUInt64LE(TRANSACTION_AT) ? first : second;
-  const root = meta.readBigUInt64LE(ROOT_AT);
-  return { root: root === NO_ROOT ? undefined : Number(root), pageBytes: pageBytesOf(first) };
+  return { root: rootAt(latestMeta(first, second), ROOT_AT), pageBytes: pageBytesOf(first) };
 }
+
+export interface Trees extends Root {
+  readonly entries: number;
+  /** The root of the tree that lists the free pages. */
+  readonly freeRoot: number | undefined;
+}
+
+/** What the latest transaction has recorded. Errors: DecodeError, unless both are meta pages. */
+export function latestTrees(first: Buffer, second: Buffer): Trees {
+  const isMeta = (page: Buffer): boolean => page.readUInt32LE(MAGIC_AT) === MAGIC && pageBytesOf(page) >= META_BYTES;
+  if (!isMeta(first) || !isMeta(second)) throw new DecodeError('its state file has no valid header');
+  const meta = latestMeta(first, second);
+  const entries = Number(meta.readBigUInt64LE(ENTRIES_AT));
+  return { ...latestRoot(first, second), entries, freeRoot: rootAt(meta, FREE_ROOT_AT) };
+}
+
+function latestMeta(first: Buffer, second: Buffer): Buffer {
+  return first.readBigUInt64LE(TRANSACTION_AT) > second.readBigUInt64LE(TRANSACTION_AT) ? first : second;
+}
+
+function rootAt(meta: Buffer, at: number): number | undefined {
+  const root = meta.readBigUInt64LE(at);
+  return root === NO_ROOT ? undefined : Number(root);
+}
+
+/** The number of pages of a large value, from the header of its first one. */
+export const valuePagesOf = (header: Buffer): number => header.readUInt32LE(20);
 
 export interface PageNode {
   readonly key: Uint8Array;
@@ -187,7 +214,7 @@ export class TreePage {
   /** Throws unless the bytes are a page of the tree. */
   constructor(private readonly bytes: Buffer) {
     const kind = bytes.readUInt16LE(18) & 0xf;
-    if (kind !== 1 && kind !== 2) throw new Error('not a page of the tree');
+    if (kind !== 1 && kind !== 2) throw new DecodeError('a page is not part of the tree');
     this.isLeaf = kind === 2;
     this.count = bytes.readUInt16LE(20) >> 1;
   }
@@ -204,6 +231,13 @@ export class TreePage {
     if (!this.isLeaf) return { key, page: bytes.readUIntLE(at, 6), valueBytes: 0 };
     const isLarge = (bytes.readUInt16LE(at + 4) & 1) !== 0;
     return { key, page: isLarge ? bytes.readUIntLE(valueAt, 6) : undefined, valueBytes: bytes.readUInt32LE(at) };
+  }
+
+  /** The value of a leaf's node that has no pages of its own. */
+  smallValue(index: number): Uint8Array {
+    const at = this.offsetOf(index);
+    const valueAt = at + 8 + this.bytes.readUInt16LE(at + 6);
+    return this.bytes.subarray(valueAt, valueAt + this.bytes.readUInt32LE(at));
   }
 
   /** The last node whose key is not after `key`, or else the first: a branch does not store its first key. */

@@ -11,9 +11,10 @@
  * a mark is either untouched, or complete like all the others. The next attempt replaces marked folders, and those
  * that their lists name.
  */
+import { existsSync } from 'node:fs';
 import { lstat, mkdir, readFile, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
-import { FatalError, messageOf } from '../../contracts/errors.ts';
+import { dirname, join, resolve } from 'node:path';
+import { FatalError } from '../../contracts/errors.ts';
 import type { StateTable } from '../devices.ts';
 import { isNoSpace, makeFolder, namesIn, syncFolder } from '../disk.ts';
 import { isLockFile, lockFolder } from '../folder-lock.ts';
@@ -39,7 +40,8 @@ export async function makeStateFolders<T>(folders: readonly string[], fill: Fill
   const releases: (() => Promise<void>)[] = [];
   try {
     await inEach(folders, async (folder) => {
-      if (await makeFolder(folder)) created.push(folder);
+      created.push(...missingFolders(resolve(folder)));
+      await makeFolder(folder);
       releases.push(await lockFolder(folder));
     });
     // Another process may have used a folder before it was locked.
@@ -48,7 +50,7 @@ export async function makeStateFolders<T>(folders: readonly string[], fill: Fill
   } finally {
     for (const release of releases) await release();
     // Only an empty folder can be removed, so this keeps finished ones.
-    for (const folder of created) await rmdir(folder).catch(() => {});
+    for (const folder of created.toReversed()) await rmdir(folder).catch(() => {});
   }
 }
 
@@ -65,13 +67,9 @@ export async function requireFinished(folder: string): Promise<void> {
   throw new FatalError(`${folder} is incomplete, because a restore or backup into it has not finished: ${advice}`, 2);
 }
 
-/** Opens the table of a folder that {@link makeStateFolders} has made. Errors: FatalError, if it cannot be read. */
-export async function openStateFolder(folder: string): Promise<StateTable> {
-  try {
-    return await LmdbStateTable.open(join(folder, STATE), false, 0, { isReadWhole: true });
-  } catch (error) {
-    throw new FatalError(`${folder} cannot be read: ${messageOf(error)}`, 1, { cause: error });
-  }
+/** The folder and its parents, as far as they do not exist, the outermost first. */
+function missingFolders(path: string): readonly string[] {
+  return existsSync(path) ? [] : [...missingFolders(dirname(path)), path];
 }
 
 /** Errors: FatalError (2), unless each folder is empty or was left by an interrupted attempt. */

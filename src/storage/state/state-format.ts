@@ -322,7 +322,7 @@ export interface CheckedEntry {
  * key's value. An unreadable entry is a `StoreError`, which names `where`.
  */
 export class CheckedTable {
-  readonly damage = new TableDamage(({ key, value }) => this.contentOf(key, value) !== undefined);
+  readonly damage = new TableDamage(({ key, value }) => checkedContent(key, value, this.checksum32) !== undefined);
 
   constructor(
     private readonly table: StateTable,
@@ -388,28 +388,28 @@ export class CheckedTable {
     if (value === undefined) return { key, value: undefined };
     const stored = Buffer.allocUnsafe(value.length + CHECKSUM_BYTES);
     stored.set(value);
-    stored.writeUInt32LE(this.checksumOf(key, value) >>> 0, value.length);
+    stored.writeUInt32LE(checksumOf(key, value, this.checksum32), value.length);
     return { key, value: stored };
   }
 
-  private checksumOf(key: Uint8Array, value: Uint8Array): number {
-    return this.checksum32(scratch.reset().raw(key).raw(value).view());
-  }
-
   private verified(key: Uint8Array, stored: Uint8Array): Uint8Array | undefined {
-    const content = this.contentOf(key, stored);
+    const content = checkedContent(key, stored, this.checksum32);
     if (content === undefined) this.damage.onBadChecksum({ key, value: stored });
     return content;
   }
+}
 
-  private contentOf(key: Uint8Array, stored: Uint8Array): Uint8Array | undefined {
-    const value = bufferOf(stored);
-    const length = value.length - CHECKSUM_BYTES;
-    if (length < 0) return undefined;
-    const content = value.subarray(0, length);
-    const checksum = this.checksumOf(key, content);
-    return checksum >>> 0 === value.readUInt32LE(length) ? content : undefined;
-  }
+/** A stored value without its checksum. Undefined if that does not match. */
+export function checkedContent(key: Uint8Array, stored: Uint8Array, checksum32: Checksum32): Uint8Array | undefined {
+  const value = bufferOf(stored);
+  const length = value.length - CHECKSUM_BYTES;
+  if (length < 0) return undefined;
+  const content = value.subarray(0, length);
+  return checksumOf(key, content, checksum32) === value.readUInt32LE(length) ? content : undefined;
+}
+
+function checksumOf(key: Uint8Array, value: Uint8Array, checksum32: Checksum32): number {
+  return checksum32(scratch.reset().raw(key).raw(value).view()) >>> 0;
 }
 
 export const CHECKSUM_BYTES = 4;

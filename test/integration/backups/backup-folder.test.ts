@@ -6,11 +6,13 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { encodeContainer } from '../../../src/core/causality/container.ts';
 import { dotSetOf } from '../../../src/core/causality/dot-set.ts';
 import { type Partition, partition } from '../../../src/core/ids.ts';
+import { BackupReader } from '../../../src/features/backups/backup-reader.ts';
 import { BackupTable, BackupVerifier } from '../../../src/features/backups/backup-table.ts';
 import { foundBackup, restoreBackup } from '../../../src/features/backups/backup-transfer.ts';
 import { BACKUP } from '../../../src/membership/joining/data-folder.ts';
 import type { StateTable } from '../../../src/storage/devices.ts';
-import { makeStateFolders, openStateFolder } from '../../../src/storage/state/state-folders.ts';
+import { StateFileReader } from '../../../src/storage/state/state-file-reader.ts';
+import { makeStateFolders } from '../../../src/storage/state/state-folders.ts';
 import { clockKey, clockValue, metaStateKey, objectStateKey } from '../../../src/storage/state/state-format.ts';
 import { openStoreFolder } from '../../../src/storage/store-folder.ts';
 import { loadHashes } from '../../../src/system/hash.ts';
@@ -42,9 +44,9 @@ beforeEach(() => {
 afterEach(() => rmSync(parent, { recursive: true, force: true }));
 
 /** The entries of another table. */
-async function fill(state: StateTable, source: StateTable): Promise<void> {
+async function fill(state: StateTable, source: StateFileReader): Promise<void> {
   const copy = new BackupTable(state, checksum32);
-  for (const entries of new BackupTable(source, checksum32).entries()) await copy.takeEntries(entries);
+  for (const entries of new BackupReader(source, checksum32, 'the original').entries()) await copy.takeEntries(entries);
   await copy.flush();
 }
 
@@ -59,9 +61,9 @@ describe('a folder that is made from a copy', () => {
     const opened = await openStore(original);
     for (let i = 0; i < 4000; i++) if (i % 4 > 0) opened.apply(p1, key(`${i}`), undefined, []);
     await opened.close();
-    const source = await openStateFolder(original);
+    const source = StateFileReader.open(join(original, 'state', 'state.mdb'));
     await makeStateFolder(folder, (state) => fill(state, source));
-    await source.close();
+    source.close();
     const bytesOf = (of: string) => statSync(join(of, 'state', 'state.mdb')).size;
     expect(bytesOf(folder)).toBeLessThan(bytesOf(original) / 4);
     const copied = await openStore(folder);
@@ -138,7 +140,7 @@ describe('a backup that was damaged since', () => {
     const backup = await backupOf(cluster, 'n1');
     const restore = () =>
       makeStateFolder(folder, (state) =>
-        restoreBackup(new BackupTable(backup.state, checksum32), backup, state, checksum32, atOnce),
+        restoreBackup(BackupReader.ofTable(backup.state, checksum32), backup, state, checksum32, atOnce),
       );
     const at = objectStateKey(p0, key('7'));
     backup.state.spoil(at, Buffer.from('spoilt'));
@@ -147,20 +149,20 @@ describe('a backup that was damaged since', () => {
     await expect(restore()).rejects.toThrow('the backup is damaged: it has 9 objects, expected 10');
     expect(existsSync(folder)).toBe(false);
     backup.state.spoil(metaStateKey(BACKUP), Buffer.from('spoilt'));
-    expect(() => foundBackup(new BackupTable(backup.state, checksum32))).toThrow(
+    expect(() => foundBackup(BackupReader.ofTable(backup.state, checksum32))).toThrow(
       /^the backup is damaged: .*record backup/,
     );
   });
 
   it('is noticed where a clock lacks a write of its objects', () => {
-    const check = new BackupVerifier();
+    const check = new BackupVerifier('the backup');
     check.take({ key: clockKey(p1), value: clockValue(dotSetOf([dot(2)])) });
     expect(() => check.take(objectOf(p1))).toThrow(/clock of partition 1 does not cover a stored write/);
   });
 });
 
 it('a copy that its node was dropping is left out: it has no clock any more', () => {
-  const check = new BackupVerifier();
+  const check = new BackupVerifier('the backup');
   expect([check.take({ key: clockKey(p1), value: clockValue([]) }), check.take(objectOf(p1))]).toEqual([true, false]);
   expect(check.objects).toBe(0);
 });

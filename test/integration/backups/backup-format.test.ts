@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { BackupTable } from '../../../src/features/backups/backup-table.ts';
+import { BackupReader } from '../../../src/features/backups/backup-reader.ts';
 import { identityRecord, type StoreIdentity, storedIdentity } from '../../../src/membership/joining/data-folder.ts';
 import { loadHashes } from '../../../src/system/hash.ts';
 import { backupOf, restoreFolders, restoreTo, type TakenBackup } from '../../support/backups.ts';
@@ -29,7 +29,7 @@ describe('the format of a restored folder', () => {
 
   async function formatOf(id: string): Promise<readonly unknown[]> {
     const { checksum32 } = await loadHashes();
-    const identity = storedIdentity(new BackupTable(cluster.disk(id).state, checksum32));
+    const identity = storedIdentity(BackupReader.ofTable(cluster.disk(id).state, checksum32));
     return [identity?.format, identity?.readFrom];
   }
 

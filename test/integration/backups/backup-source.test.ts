@@ -4,6 +4,7 @@ import { encodeContainer } from '../../../src/core/causality/container.ts';
 import { actorOf, type Dot } from '../../../src/core/causality/dot.ts';
 import { type DotSet, lastCounter } from '../../../src/core/causality/dot-set.ts';
 import { logIndex, memberNumber, type ObjectKey, objectKey, type Partition, partition } from '../../../src/core/ids.ts';
+import { BackupReader } from '../../../src/features/backups/backup-reader.ts';
 import { endOf, framesIn } from '../../../src/features/backups/backup-stream.ts';
 import { BackupTable, BackupVerifier } from '../../../src/features/backups/backup-table.ts';
 import { receiveBackup } from '../../../src/features/backups/backup-transfer.ts';
@@ -80,8 +81,8 @@ describe('a copy of a store that is written to', () => {
     await cluster.settle(receive());
     expect(moments.size).toBe(PARTITIONS);
     const copied = new Map<Partition, StoredObject[]>();
-    const check = new BackupVerifier();
-    for (const entry of [...copy.entries()].flat()) {
+    const check = new BackupVerifier('the backup');
+    for (const entry of [...BackupReader.ofTable(state, checksum32).entries()].flat()) {
       check.take(entry);
       const partitionId = parseStateKey(entry.key);
       if (partitionId.kind !== 'object') continue;

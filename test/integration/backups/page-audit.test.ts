@@ -1,7 +1,7 @@
 /** Backups of paged values. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { objectKey, partition } from '../../../src/core/ids.ts';
-import { BackupTable } from '../../../src/features/backups/backup-table.ts';
+import { BackupReader } from '../../../src/features/backups/backup-reader.ts';
 import { foundBackup, receiveBackup } from '../../../src/features/backups/backup-transfer.ts';
 import { PageAudit } from '../../../src/features/backups/page-audit.ts';
 import { loadHashes } from '../../../src/system/hash.ts';
@@ -50,7 +50,7 @@ async function backupWhile(id: string, between: () => Promise<unknown>): Promise
   }
   const state = new MemoryStateTable();
   await receiveBackup(paced(), state, checksum32, { received: atOnce, readBack: atOnce });
-  const found = foundBackup(new BackupTable(state, checksum32));
+  const found = foundBackup(BackupReader.ofTable(state, checksum32));
   if (found === undefined) throw new Error('the copy is no backup');
   return { state, ...found };
 }

@@ -20,7 +20,7 @@ import { reduce, visible } from '../../../../src/core/reduction/reduction.ts';
 import { isCrdtEntry, isLinearizable } from '../../../../src/core/versions/encoded-version.ts';
 import { LWW_FOREVER } from '../../../../src/core/versions/kind.ts';
 import { headOf, pagedHeadIn } from '../../../../src/core/versions/version.ts';
-import { BackupTable } from '../../../../src/features/backups/backup-table.ts';
+import { BackupReader } from '../../../../src/features/backups/backup-reader.ts';
 import type { RestoredFolder } from '../../../../src/features/backups/merged-backups.ts';
 import type { RestoredCluster } from '../../../../src/features/backups/restored-cluster.ts';
 import { pageIn } from '../../../../src/features/collections/pages/page-store.ts';
@@ -249,7 +249,7 @@ export class RestoredData {
 /** A restore must not make what no node would store: other siblings beside a linearizable version. */
 export function checkFolders(restored: Simulation, folders: readonly RestoredFolder[], checksum32: Checksum32): void {
   for (const { identity, target } of folders)
-    for (const { key, value } of [...new BackupTable(target, checksum32).entries()].flat()) {
+    for (const { key, value } of [...BackupReader.ofTable(target, checksum32).entries()].flat()) {
       const parsed = parseStateKey(key);
       if (parsed.kind !== 'object') continue;
       const { siblings } = decodeContainer(value);

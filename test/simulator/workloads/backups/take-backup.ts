@@ -3,7 +3,7 @@ import { type DotSet, EMPTY_DOTS, isSubset, union } from '../../../../src/core/c
 import type { Sibling } from '../../../../src/core/causality/sibling-list.ts';
 import type { ObjectKey, Partition } from '../../../../src/core/ids.ts';
 import { invariant } from '../../../../src/core/invariant.ts';
-import { BackupTable } from '../../../../src/features/backups/backup-table.ts';
+import { BackupReader } from '../../../../src/features/backups/backup-reader.ts';
 import { foundBackup, receiveBackup } from '../../../../src/features/backups/backup-transfer.ts';
 import type { FoundBackup } from '../../../../src/features/backups/restored-cluster.ts';
 import type { Node } from '../../../../src/node/node.ts';
@@ -20,7 +20,7 @@ interface Holdings {
 }
 
 export interface NodeBackup extends FoundBackup {
-  readonly source: BackupTable;
+  readonly source: BackupReader;
   /** Without the partitions and hints that it has handed over during the backup. */
   readonly held: Holdings;
   /** The time that the node went by at the end. */
@@ -42,7 +42,7 @@ export async function takeBackup(machine: Machine, copyMs: number): Promise<Node
   const state = new MemoryStateTable();
   const { view } = node.membership;
   await receiveBackup(node.backups.begin().frames, state, hashes.checksum32, { received, readBack: async () => {} });
-  const source = new BackupTable(state, hashes.checksum32);
+  const source = BackupReader.ofTable(state, hashes.checksum32);
   const found = foundBackup(source);
   invariant(found !== undefined, 'a complete copy is a backup');
   const hasStayed = (partition: Partition): boolean =>

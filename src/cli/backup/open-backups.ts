@@ -1,0 +1,82 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { FatalError } from '../../contracts/errors.ts';
+import { BackupReader, damagedBackup, named } from '../../features/backups/backup-reader.ts';
+import { foundBackup } from '../../features/backups/backup-transfer.ts';
+import type { FoundBackup } from '../../features/backups/restored-cluster.ts';
+import { storedIdentity } from '../../membership/joining/data-folder.ts';
+import type { Checksum32 } from '../../storage/devices.ts';
+import { namesIn } from '../../storage/disk.ts';
+import { hasLoggedChanges } from '../../storage/log/file-log-device.ts';
+import { StateFileReader } from '../../storage/state/state-file-reader.ts';
+import { isUnfinished, requireFinished } from '../../storage/state/state-folders.ts';
+import { EXIT } from '../exit-codes.ts';
+
+export interface OpenBackup extends FoundBackup {
+  readonly source: BackupReader;
+  readonly close: () => void;
+}
+
+const DATA_FOLDER = 'the data folder of a node, not a backup';
+
+/**
+ * Opens the backup of a node, or those of a machine's processes, only for reading. Errors: FatalError, if one is
+ * damaged or cannot be read; FatalError (2), if it is not a complete backup.
+ */
+export async function* openBackups(folder: string, checksum32: Checksum32): AsyncGenerator<OpenBackup, void> {
+  for (const inner of await backupsIn(folder).catch(blame(folder)))
+    yield await openBackup(inner, checksum32).catch(blame(inner));
+}
+
+const nameOf = (folder: string): string => `the backup ${folder}`;
+const stateFileOf = (folder: string): string => join(folder, 'state', 'state.mdb');
+const hasState = (folder: string): boolean => existsSync(stateFileOf(folder));
+
+const blame = (folder: string) => (error: unknown) => Promise.reject(named(nameOf(folder), error));
+
+const rejection = (folder: string, reason: string): FatalError =>
+  new FatalError(`${folder} is ${reason}: expected a folder that \`quorate backup\` created`, EXIT.usage);
+
+/** The backup of a machine has a folder for each process. */
+async function backupsIn(folder: string): Promise<readonly string[]> {
+  if (hasState(folder) || (await isUnfinished(folder))) return [folder];
+  const inner = (await namesIn(folder)).map((name) => join(folder, name));
+  for (const one of inner) if (hasState(one) || (await isUnfinished(one))) return inner;
+  return [folder];
+}
+
+async function openBackup(folder: string, checksum32: Checksum32): Promise<OpenBackup> {
+  await requireFinished(folder);
+  if (!hasState(folder)) throw rejection(folder, 'not a backup');
+  // If a node was started on a backup, the state file is marked as a backup until the first checkpoint. But the node's
+  // changes are only in its log, which a restore would ignore.
+  if (await hasLoggedChanges(join(folder, 'log'))) throw rejection(folder, DATA_FOLDER);
+  const file = StateFileReader.open(stateFileOf(folder));
+  try {
+    const source = new BackupReader(file, checksum32, nameOf(folder));
+    return { ...identified(folder, source), source, close: () => file.close() };
+  } catch (error) {
+    file.close();
+    throw error;
+  }
+}
+
+function identified(folder: string, source: BackupReader): FoundBackup {
+  const found = ofThisRelease(folder, () => foundBackup(source));
+  if (found !== undefined) return found;
+  if (existsSync(join(folder, 'log'))) throw rejection(folder, DATA_FOLDER);
+  // Either `restore` has made the folder, or damage hides the mark of a backup.
+  for (const _ of source.entries());
+  if (storedIdentity(source) === undefined) throw damagedBackup(source.name, 'it does not say which node it is of');
+  throw rejection(folder, DATA_FOLDER);
+}
+
+/** Names the folder if another release has made it. */
+function ofThisRelease<T>(folder: string, read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    if (!(error instanceof FatalError) || error.exitCode !== EXIT.usage) throw error;
+    throw new FatalError(`${folder}: ${error.message}`, EXIT.usage, { cause: error });
+  }
+}

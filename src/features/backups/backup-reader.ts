@@ -1,0 +1,79 @@
+import { FatalError, StoreError } from '../../contracts/errors.ts';
+import { DecodeError } from '../../core/bytes.ts';
+import type { Checksum32, StateEntry, StateTable } from '../../storage/devices.ts';
+import type { StateFileReader } from '../../storage/state/state-file-reader.ts';
+import { checkedContent, EVERYTHING, metaStateKey } from '../../storage/state/state-format.ts';
+
+const ENTRIES_PER_STEP = 500;
+const STEP_BYTES = 4 << 20;
+
+/** Reads a backup, and checks each record. Errors of all methods: FatalError, if it is damaged or cannot be read. */
+export class BackupReader {
+  /** `name`: what errors call the backup, such as `the backup nightly/n2`. */
+  constructor(
+    private readonly stored: Pick<StateFileReader, 'get' | 'entries'>,
+    private readonly checksum32: Checksum32,
+    readonly name: string,
+  ) {}
+
+  /** For a backup that is still open for writing. It must not change while its entries are read. */
+  static ofTable(state: StateTable, checksum32: Checksum32): BackupReader {
+    const stored = {
+      get: (key: Uint8Array) => state.get(key),
+      *entries() {
+        yield* state.range(...EVERYTHING);
+      },
+    };
+    return new BackupReader(stored, checksum32, 'the backup');
+  }
+
+  meta(name: string): Uint8Array | undefined {
+    return readable(this.name, () => {
+      const key = metaStateKey(name);
+      const value = this.stored.get(key);
+      return value && this.verified({ key, value }, ` (record ${name})`).value;
+    });
+  }
+
+  /** All entries in key order, a batch per event-loop tick. */
+  *entries(): Generator<readonly StateEntry[], void> {
+    let found: StateEntry[] = [];
+    let bytes = 0;
+    try {
+      for (const entry of this.stored.entries()) {
+        found.push(this.verified(entry));
+        bytes += entry.value.length;
+        if (found.length < ENTRIES_PER_STEP && bytes < STEP_BYTES) continue;
+        yield found;
+        found = [];
+        bytes = 0;
+      }
+    } catch (error) {
+      throw named(this.name, error);
+    }
+    if (found.length > 0) yield found;
+  }
+
+  private verified({ key, value: stored }: StateEntry, where = ''): StateEntry {
+    const value = checkedContent(key, stored, this.checksum32);
+    if (value === undefined) throw damagedBackup(this.name, `a checksum does not match${where}`);
+    return { key, value };
+  }
+}
+
+/** Runs `read`, and names the backup in errors that concern its content or its disk. */
+export function readable<T>(name: string, read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    throw named(name, error);
+  }
+}
+
+export function named(name: string, error: unknown): unknown {
+  if (error instanceof StoreError || error instanceof DecodeError) return damagedBackup(name, error.message);
+  if (!(error instanceof Error && 'syscall' in error)) return error;
+  return new FatalError(`${name} cannot be read: ${error.message}`, 1, { cause: error });
+}
+
+export const damagedBackup = (name: string, what: string): FatalError => new FatalError(`${name} is damaged: ${what}`);
