@@ -3,7 +3,8 @@ import type { CatchUpView } from '../admin/api.ts';
 import { ClientError } from '../client/client-error.ts';
 import { nodesNamed } from '../core/cluster/processes.ts';
 import { EXIT, type ExitWith } from './exit-codes.ts';
-import { clientOf, remote, show, type TargetNode, targetNodes, type UrlOptions } from './remote-command.ts';
+import { clientOf, remote, show, type UrlOptions } from './remote-command.ts';
+import { type TargetNode, targetNodes } from './target-nodes.ts';
 import { say, table } from './terminal.ts';
 
 interface CatchUpOptions extends UrlOptions {

@@ -1,10 +1,7 @@
 import type { Command } from 'commander';
-import type { ClusterView } from '../admin/api.ts';
 import type { ClientOptions } from '../client/call-options.ts';
-import { undefinedOn } from '../client/client-error.ts';
 import { QuorateClient } from '../client/quorate-client.ts';
-import { memberUrl, nodeUrls } from '../client/routing/node-order.ts';
-import { type AddressOptions, type ClusterAddress, clusterAddress, singleNode } from './cluster-address.ts';
+import { type AddressOptions, type ClusterAddress, clusterAddress } from './cluster-address.ts';
 import { EXIT } from './exit-codes.ts';
 import { ownCommand, print } from './terminal.ts';
 
@@ -41,28 +38,6 @@ export function nextCommand(command: string, { url }: UrlOptions): string {
 export function clientOf({ url }: UrlOptions, options: ClientOptions = {}): QuorateClient {
   const { urls, token, ca } = url;
   return new QuorateClient(urls, { ...options, token, ca });
-}
-
-export interface TargetNode {
-  readonly id: string | undefined;
-  readonly options: UrlOptions;
-}
-
-/** One node, or each process of the machine that was specified. Errors: FatalError (2) if it is ambiguous. */
-export async function targetNodes(options: UrlOptions): Promise<readonly TargetNode[]> {
-  const [address = ''] = nodeUrls([singleNode(options.url)]);
-  const at = (url: string): UrlOptions => ({ ...options, url: { ...options.url, urls: [url], node: url } });
-  const processes = options.url.processes ?? (await processesAt(at(address)));
-  const scheme = address.startsWith('https:') ? 'https' : 'http';
-  const own = processes.filter(({ state }) => state !== 'waiting' && state !== 'down');
-  if (own.length === 0) return [{ id: undefined, options: at(address) }];
-  return own.map((node) => ({ id: node.id, options: at(memberUrl(node, scheme)) }));
-}
-
-/** The processes that share the address. None for a single node, or one without the cluster state. */
-async function processesAt(options: UrlOptions): Promise<ClusterView['members']> {
-  const { members = [], processes = [] } = (await undefinedOn('not-ready', clientOf(options).cluster())) ?? {};
-  return members.filter(({ id }) => processes.includes(id));
 }
 
 export async function show<View>(

@@ -3,15 +3,19 @@ import { type Command, Option } from 'commander';
 import type { DrainView } from '../../admin/api.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { reasonOf } from '../../client/http/reason-of.ts';
+import { FatalError } from '../../contracts/errors.ts';
 import { EXIT, type ExitWith } from '../exit-codes.ts';
 import { durationMs } from '../option-values.ts';
-import { clientOf, nextCommand, remote, type TargetNode, targetNodes, type UrlOptions } from '../remote-command.ts';
+import { clientOf, nextCommand, remote, type UrlOptions } from '../remote-command.ts';
+import { nodeAt, type TargetNode, targetNodes } from '../target-nodes.ts';
 import { LiveLines, say } from '../terminal.ts';
 
 interface DrainOptions extends UrlOptions {
   readonly timeout: number;
   readonly cancel?: true;
 }
+
+type Progress = Pick<DrainView, 'waitsFor' | 'withoutQuorum'> & { readonly node: string };
 
 const TIMEOUT_MS = 60_000;
 const POLL_MS = 500;
@@ -38,8 +42,8 @@ async function drain({ timeout, cancel, ...options }: DrainOptions): Promise<num
     await Promise.all(nodes.map(drainNode));
     await setTimeout(POLL_MS);
   }
+  let views = await Promise.all(nodes.map(drainNode));
   for (;;) {
-    const views = await Promise.all(nodes.map(drainNode));
     const waiting = views.flatMap(({ node, waitsFor }) => waitsFor.map((reason) => ({ node, reason })));
     const isDone = waiting.length === 0 || performance.now() >= endMs;
     lines.show(isDone ? [] : waiting.map(({ node, reason }) => `${node} waits for ${reason}`));
@@ -57,11 +61,28 @@ async function drain({ timeout, cancel, ...options }: DrainOptions): Promise<num
       return EXIT.error;
     }
     await setTimeout(POLL_MS);
+    views = await Promise.all(nodes.map((node, index) => drainAgain(node, views[index]?.node)));
   }
 }
 
+/**
+ * A load balancer that keeps each client at one node passes for that node, until the drain fails its health check.
+ * Errors: FatalError, if the address no longer leads to the node that is `draining`.
+ */
+async function drainAgain(target: TargetNode, draining: string | undefined): Promise<Progress> {
+  const moved = (node: string, begun: string): FatalError =>
+    new FatalError(
+      `${target.options.url.node} now leads to ${node}, as a load balancer does. The drain of ${begun} goes on: repeat or cancel it with --node, or the --url of one node`,
+    );
+  const responder = await nodeAt(target.options);
+  if (responder !== undefined && responder !== draining) throw moved(responder, `${draining}`);
+  const view = await drainNode(target);
+  if (view.node !== draining) throw moved(view.node, `${draining} and ${view.node}`);
+  return view;
+}
+
 /** Drains one process. One that is down is waited for: it may have hints, and will not be draining once it is back. */
-async function drainNode(node: TargetNode): Promise<Pick<DrainView, 'waitsFor' | 'withoutQuorum'> & { node: string }> {
+async function drainNode(node: TargetNode): Promise<Progress> {
   const view = await unlessDown(node, clientOf(node.options).drain());
   return view ?? { node: node.id ?? '', waitsFor: ['its restart'] };
 }

@@ -356,6 +356,21 @@ describe('quorate drain', () => {
     expect(stderr).toMatch(/quorate: n1 still waits for n3, to accept 2 hints\nquorate: it keeps its hints .*\n$/);
   });
 
+  it('drains no other node when a load balancer has moved the address there', async () => {
+    const responder = (node: string) => ({ status: 200, headers: { 'quorate-node': node }, body: '{}' });
+    const { code, changes, stderr } = await against(['drain'], {
+      'GET /v1/version': responder('n2'),
+      'POST /drain': drain('n3, to accept 2 hints'),
+    });
+    expect([code, changes]).toEqual([1, ['POST /v1/cluster/drain']]);
+    expect(stderr).toMatch(/now leads to n2, as a load balancer does\. The drain of n1 goes on/);
+  });
+
+  it('names both nodes if the address moves between its check and its request', async () => {
+    const { code, stderr } = await against(['drain'], { 'POST /drain': [drain('n3'), { ...drain(), node: 'n2' }] });
+    expect([code, stderr]).toEqual([1, expect.stringContaining('The drain of n1 and n2 goes on')]);
+  });
+
   it('is taken back with --cancel', async () => {
     const { code, changes, stderr } = await against(['drain', '--cancel'], { 'DELETE /drain': drain() });
     expect([code, changes, stderr]).toEqual([0, ['DELETE /v1/cluster/drain'], 'quorate: n1 is no longer draining\n']);

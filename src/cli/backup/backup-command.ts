@@ -2,7 +2,9 @@ import { join } from 'node:path';
 import { credentialsOf } from '../../client/requests/credentials.ts';
 import { openStream } from '../../client/requests/open-stream.ts';
 import { FatalError } from '../../contracts/errors.ts';
+import { BackupReader } from '../../features/backups/backup-reader.ts';
 import { receiveBackup } from '../../features/backups/backup-transfer.ts';
+import { storedIdentity } from '../../membership/joining/data-folder.ts';
 import type { Checksum32, StateTable } from '../../storage/devices.ts';
 import { namesIn } from '../../storage/disk.ts';
 import { makeStateFolders } from '../../storage/state/state-folders.ts';
@@ -10,7 +12,8 @@ import { loadHashes } from '../../system/hash.ts';
 import { EXIT } from '../exit-codes.ts';
 import { interruptible, type TrackProgress } from '../interruptible.ts';
 import { readableCount } from '../progress.ts';
-import { targetNodes, type UrlOptions } from '../remote-command.ts';
+import type { UrlOptions } from '../remote-command.ts';
+import { targetNodes } from '../target-nodes.ts';
 import { print, say } from '../terminal.ts';
 
 /**
@@ -30,10 +33,10 @@ export async function backup(folder: string, options: UrlOptions): Promise<numbe
       return received;
     }),
   );
-  for (const [index, { facts, bytes }] of backups.entries()) {
+  for (const [index, { facts, bytes, node }] of backups.entries()) {
     for (const gap of facts.gaps) say(`${folders[index]}: ${gap}`);
     await print(
-      `${folders[index]}: ${readableCount(facts.objects)} objects, ${(bytes / 1e6).toFixed(1)} MB, verified\n`,
+      `${folders[index]}: ${readableCount(facts.objects)} objects of ${node}, ${(bytes / 1e6).toFixed(1)} MB, verified\n`,
     );
   }
   return EXIT.ok;
@@ -49,6 +52,7 @@ async function requireOnly(folder: string, own: readonly string[]): Promise<void
 interface Received {
   readonly facts: Awaited<ReturnType<typeof receiveBackup>>;
   readonly bytes: number;
+  readonly node: string | undefined;
 }
 
 async function receive(
@@ -58,15 +62,15 @@ async function receive(
   signal: AbortSignal,
   track: TrackProgress,
 ): Promise<Received> {
-  const [node = ''] = url.urls;
-  const { body, headers } = await openStream(node, '/v1/backup', signal, credentialsOf(url));
+  const [address = ''] = url.urls;
+  const { body, headers } = await openStream(address, '/v1/backup', signal, credentialsOf(url));
   const expected = Number(headers.get('quorate-objects') ?? 0);
   const steps = {
     received: track('objects received', expected),
     readBack: track('objects read back', expected),
   };
-  const facts = await receiveBackup(chunksOf(node, body, signal), state, checksum32, steps);
-  return { facts, bytes: state.space().bytes };
+  const facts = await receiveBackup(chunksOf(address, body, signal), state, checksum32, steps);
+  return { facts, bytes: state.space().bytes, node: storedIdentity(BackupReader.ofTable(state, checksum32))?.node };
 }
 
 async function* chunksOf(

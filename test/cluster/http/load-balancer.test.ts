@@ -1,6 +1,6 @@
 /** What the manual tells load balancers to do: the health check, and the configuration of nginx. */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
@@ -103,4 +103,15 @@ it('a node that is cut off fails the check of its quorum, and a client reads fro
 
   cluster.network.heal();
   await expect.poll(() => statuses('/readyz?quorum=true'), { timeout: 20_000 }).toEqual([200, 200, 200]);
+});
+
+it.skipIf(!hasNginx)('a command for one node refuses the address of nginx, and changes nothing', async () => {
+  const url = `127.0.0.1:${await startNginx()}`;
+  const folder = join(cluster.folder, 'backup');
+  for (const args of [['drain'], ['drain', '--cancel'], ['backup', folder], ['catch-up', '--except', 'n3']]) {
+    const result = await cluster.run([...args, '--url', url]).finish();
+    expect(result).toMatchObject({ code: 2, stderr: expect.stringContaining('leads to several nodes (n1, n2, n3)') });
+  }
+  for (const id of cluster.ids) expect(await statusOf(cluster.httpPort(id), '/readyz')).toBe(200);
+  expect(existsSync(folder)).toBe(false);
 });
