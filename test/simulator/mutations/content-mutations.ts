@@ -86,7 +86,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
     name: 'checksums of what is stored are not looked at',
     rule: 'loss-is-noticed',
     file: 'storage/state/state-format.js',
-    find: 'checksum >>> 0 === value.readUInt32LE(length)',
+    find: 'checksumOf(key, content, checksum32) === value.readUInt32LE(length)',
     replace: 'true',
     checkers: ['contents', 'unreadable', 'crash', 'invariant', 'phantom', 'clocks', 'convergence', 'damage'],
     seedsMax: 21,
