@@ -1,23 +1,41 @@
 import { pipeline } from 'node:stream';
 import { createGunzip } from 'node:zlib';
+import { rejectArchive, revealsArchive } from './archives.ts';
 
 const GZIP_MAGIC = Buffer.of(0x1f, 0x8b);
 /** Bounds the memory that a highly compressed file takes. */
 const CHUNK_BYTES = 1024 * 1024;
 
-/** The content of a file, which may be gzip. Errors: an Error if its gzip data is invalid; those of `file`. */
-export async function* decompressed(file: AsyncGenerator<Buffer, void>): AsyncGenerator<Buffer, void> {
+type Chunks = AsyncGenerator<Buffer, void>;
+
+/**
+ * The content of a file, which may be gzip. Errors: FatalError (2) for an archive or another compression; an Error if
+ * its gzip data is invalid; those of `file`.
+ */
+export async function* decompressed(file: Chunks): Chunks {
+  const magic = await beginningOf(file, ({ length }) => length >= GZIP_MAGIC.length);
+  const chunks = prepended(magic, file);
+  const content = GZIP_MAGIC.equals(magic.subarray(0, GZIP_MAGIC.length)) ? gunzipped(chunks) : chunks;
+  try {
+    const beginning = await beginningOf(content, revealsArchive);
+    rejectArchive(beginning);
+    yield* prepended(beginning, content);
+  } finally {
+    await content.return();
+  }
+}
+
+async function beginningOf(file: Chunks, isEnough: (beginning: Buffer) => boolean): Promise<Buffer> {
   let beginning = Buffer.alloc(0);
-  while (beginning.length < GZIP_MAGIC.length) {
+  while (!isEnough(beginning)) {
     const next = await file.next();
     if (next.done) break;
     beginning = Buffer.concat([beginning, next.value]);
   }
-  const chunks = prepended(beginning, file);
-  yield* GZIP_MAGIC.equals(beginning.subarray(0, GZIP_MAGIC.length)) ? gunzipped(chunks) : chunks;
+  return beginning;
 }
 
-async function* prepended(first: Buffer, rest: AsyncGenerator<Buffer, void>): AsyncGenerator<Buffer, void> {
+async function* prepended(first: Buffer, rest: Chunks): Chunks {
   try {
     yield first;
     yield* rest;
@@ -26,10 +44,10 @@ async function* prepended(first: Buffer, rest: AsyncGenerator<Buffer, void>): As
   }
 }
 
-async function* gunzipped(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void> {
+async function* gunzipped(chunks: AsyncIterable<Buffer>): Chunks {
   const gunzip = createGunzip({ chunkSize: CHUNK_BYTES });
   let readBytes = 0;
-  async function* counted(): AsyncGenerator<Buffer, void> {
+  async function* counted(): Chunks {
     for await (const chunk of chunks) {
       readBytes += chunk.length;
       yield chunk;

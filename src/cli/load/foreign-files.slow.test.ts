@@ -44,6 +44,33 @@ describe('gzip', () => {
   });
 });
 
+describe('an archive', () => {
+  const tar = (format: string) => execFileSync('tar', ['-cf', '-', `--format=${format}`, 'package.json']);
+  const beginningWith = (hex: string) => Buffer.concat([Buffer.from(hex, 'hex'), Buffer.from(',id\nx,a\n')]);
+
+  it.each([
+    ['a tar archive', tar('ustar')],
+    ['a tar archive', tar('v7')],
+    ['a tar archive', gzipSync(tar('pax'))],
+    ['a zip archive', beginningWith('504b0304')],
+    ['a 7z archive', beginningWith('377abcaf271c')],
+    ['xz data', beginningWith('fd377a585a00')],
+    ['bzip2 data', beginningWith('425a6839314159265359')],
+    ['zstd data', beginningWith('28b52ffd')],
+    ['gzip data within gzip data', gzipSync(gzipSync('id\na\n'))],
+  ])('is refused as %s (%#)', async (name, file) => {
+    const stderr = expect.stringContaining(`but found ${name}`);
+    expect(await load(file, 'id')).toEqual({ code: 2, stderr, stored: {} });
+  });
+
+  it.each([`${'id,name\na,'.padEnd(256, 'x')}mustard${'x'.repeat(300)}\n`, 'PK,id\n1,a\n', 'BZh9,id\n1,a\n'])(
+    'is not seen in a table that resembles one (%#)',
+    async (file) => {
+      expect(await load(file, 'id')).toEqual({ code: 0, stderr: '', stored: { a: expect.any(String) } });
+    },
+  );
+});
+
 describe('a comment', () => {
   it.each([
     ['# exported today\n{"id":1}\n', 1, 2],
@@ -108,5 +135,20 @@ describe('the export of another store', () => {
     const [, flag = '', filter = '', key] = /^jq (-\w) '([^']+)'.*?(?:--key (\w+))?$/m.exec(section) ?? [];
     const lines = execFileSync('jq', [flag, filter], { input: JSON.stringify(document) });
     expect(await load(lines, key)).toEqual({ code: 0, stderr: '', stored });
+  });
+
+  it("keeps all attributes if the manual's command joins the keys of DynamoDB", async () => {
+    const [, section = ''] = readFileSync('docs/import.md', 'utf8').split('## From DynamoDB\n');
+    const [, filter = ''] = /^jq -r '([^']+)'/m.exec(section) ?? [];
+    const [, step, place = '', key = ''] = /insert `(.+?)` before `(.+?)`.*`--key (\w+)`/.exec(section) ?? [];
+    const convert = (Item: object) =>
+      execFileSync('jq', ['-r', filter.replace(place, `${step} ${place}`)], {
+        input: JSON.stringify({ Item }),
+        stdio: 'pipe',
+      });
+    const keys = { pk: { S: 'a' }, sk: { N: '1' } };
+    const { stored } = await load(convert({ ...keys, id: { S: 'own' } }), key);
+    expect(JSON.parse(stored['a/1'] ?? '')).toMatchObject({ pk: 'a', sk: 1, id: 'own' });
+    expect(() => convert({ ...keys, [key]: { S: 'own' } })).toThrow(`${key} exists`);
   });
 });
