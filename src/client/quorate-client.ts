@@ -1,3 +1,4 @@
+import type { ClusterView } from '../admin/api.ts';
 import { parseExact, stringifyExact } from '../core/text/exact-json.ts';
 import type { CrdtType } from '../core/versions/version.ts';
 import { Bucket } from './bucket.ts';
@@ -61,7 +62,7 @@ import { type ChangeFeed, startFeed } from './many-keys/start-feed.ts';
 import { bucketPath, checkBucketAndKey, collectionPath, keyOfPath, objectPath, typePath } from './object-path.ts';
 import { type Credentials, credentialsOf } from './requests/credentials.ts';
 import { Hedging } from './requests/hedging.ts';
-import { badResponse, type NodeResponse, writeProblemOf } from './requests/response.ts';
+import { badResponse, documentOf, type NodeResponse, problemOf, writeProblemOf } from './requests/response.ts';
 import { isTimeout, NODE_FAILED } from './requests/round.ts';
 import { Transport } from './requests/transport.ts';
 import {
@@ -477,7 +478,11 @@ export class QuorateClient extends ClusterAdmin {
   }
 
   private async partitionsToScan(bucket: string, options: ScanOptions): Promise<number> {
-    return listedPartitionKey(bucket, options) !== undefined ? 1 : (await this.cluster()).partitions;
+    if (listedPartitionKey(bucket, options) !== undefined) return 1;
+    // Unlike `cluster()`, this goes on to the members if the given nodes have failed.
+    const response = await this.calls.send({ method: 'GET', path: '/v1/cluster', use: { bucket } });
+    if (response.status !== 200) throw problemOf(response);
+    return documentOf<ClusterView>(response, 'partitions').partitions;
   }
 
   /** All keys of a bucket, fetched on demand: `for await (const key of client.keys('users', { prefix: 'a' }))`. */

@@ -4,8 +4,9 @@ import { FatalError } from '../../contracts/errors.ts';
 import { isByZone } from '../../core/quorum/quorum-spec.ts';
 import { EXIT } from '../exit-codes.ts';
 import { countOf, progressText, readableCount } from '../progress.ts';
-import { clientOf, type UrlOptions } from '../remote-command.ts';
+import type { UrlOptions } from '../remote-command.ts';
 import { confirmDeletion, forTerminal, LiveLines, ownCommand, print, say } from '../terminal.ts';
+import { bulkClientOf } from './bulk-client.ts';
 import { BULK_TIMEOUT_MS, KeyWriter } from './key-writer.ts';
 
 export interface DeletePrefixOptions extends Pick<BatchOptions, 'r' | 'w' | 'pw' | 'sloppy'>, UrlOptions {
@@ -18,7 +19,7 @@ export interface DeletePrefixOptions extends Pick<BatchOptions, 'r' | 'w' | 'pw'
  */
 export async function deletePrefix(bucket: string, prefix: string, options: DeletePrefixOptions): Promise<number> {
   const { url, yes, r, w, pw, sloppy } = options;
-  const client = clientOf({ url }, { ringAware: 'checked', batch: true });
+  const client = await bulkClientOf(url, { batch: true });
   // An owner that has just come back may not have all keys yet. Listings accept no level by zone.
   const wanted: ScanOptions = { prefix, r: r === undefined || isByZone(r) ? 'quorum' : r, timeoutMs: BULK_TIMEOUT_MS };
   let total = 0;

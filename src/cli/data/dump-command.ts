@@ -1,13 +1,16 @@
-import type { Sibling } from '../../client/results.ts';
+import { tmpdir } from 'node:os';
+import { dirname } from 'node:path';
+import type { QuorateClient } from '../../client/quorate-client.ts';
 import { FatalError } from '../../contracts/errors.ts';
 import { bufferOf } from '../../core/bytes.ts';
-import { isJsonObject, parseExact, stringifyExact } from '../../core/text/exact-json.ts';
 import { writeAtomically } from '../../storage/atomic-file.ts';
 import { EXIT } from '../exit-codes.ts';
 import { rateText } from '../progress.ts';
-import { clientOf, type UrlOptions } from '../remote-command.ts';
-import { forTerminal, LiveLines, print, say } from '../terminal.ts';
+import type { UrlOptions } from '../remote-command.ts';
+import { forTerminal, LiveLines, print } from '../terminal.ts';
+import { bulkClientOf } from './bulk-client.ts';
 import { withPieces } from './dump-pieces.ts';
+import { dumpTable } from './dump-table.ts';
 import { BULK_TIMEOUT_MS } from './key-writer.ts';
 import { exitCodeOf } from './list-command.ts';
 
@@ -22,9 +25,15 @@ export interface DumpOptions extends Pick<UrlOptions, 'url'> {
 type Write = (content: string | Uint8Array) => Promise<boolean>;
 
 /** Exports a bucket. Returns the exit code. Errors: ClientError; FatalError, if the file was not written. */
-export function dump(bucket: string, options: DumpOptions): Promise<number> {
-  const { output, csv } = options;
-  const dumpTo = (write: Write) => (csv ? dumpTable : dumpLines)(bucket, options, write);
+export async function dump(bucket: string, options: DumpOptions): Promise<number> {
+  const { url, prefix, output, csv } = options;
+  const client = await bulkClientOf(url);
+  // The system's temporary folder is often small, or in memory.
+  const folder = output === undefined ? tmpdir() : dirname(output);
+  const dumpTo = (write: Write): Promise<number> =>
+    csv
+      ? dumpTable(client.entries(bucket, { prefix, r: 'quorum' }), folder, write)
+      : dumpLines(client, bucket, options, write);
   if (output === undefined) return dumpTo(print);
   return writeAtomically(output, 0o666, async (append) => {
     const code = await dumpTo((content) => append(content).then(() => true));
@@ -40,9 +49,13 @@ const LINE_END = '}\n';
  * compared. The end of the latest line is held back until more follows or the dump is complete. So an interrupted dump
  * ends within a line, which `load` and every JSON parser report.
  */
-async function dumpLines(bucket: string, { url, prefix, output }: DumpOptions, write: Write): Promise<number> {
+async function dumpLines(
+  client: QuorateClient,
+  bucket: string,
+  { prefix, output }: DumpOptions,
+  write: Write,
+): Promise<number> {
   const isTerminal = output === undefined && process.stdout.isTTY;
-  const client = clientOf({ url }, { ringAware: 'checked' });
   const status = new LiveLines({ isDelayed: true });
   const beganMs = performance.now();
   let keys = 0;
@@ -85,82 +98,3 @@ const printable = (lines: Uint8Array): string =>
     .split('\n')
     .map((line) => forTerminal(line))
     .join('\n');
-
-type Fields = Readonly<Record<string, unknown>>;
-
-const BOM = '\ufeff';
-const ROWS_PER_WRITE = 1000;
-/** Further ones are only counted. */
-const NAMED_MAX = 100;
-
-/**
- * Prints a CSV row for each key, for spreadsheets, which recognize UTF-8 only by a byte order mark. Reads the bucket
- * twice, because the header must list the fields of all objects, and they may not fit into memory. Returns the exit
- * code: 1 if a key does not fit into a table.
- */
-async function dumpTable(bucket: string, { url, prefix }: DumpOptions, write: Write): Promise<number> {
-  const client = clientOf({ url }, { ringAware: 'checked' });
-  const entries = () => client.entries(bucket, { prefix, r: 'quorum' });
-  const columns = new Set<string>();
-  let keyColumns: readonly string[] | undefined;
-  for await (const { key, siblings } of entries()) {
-    const fields = fieldsOf(siblings);
-    if (fields === undefined) continue;
-    for (const name of Object.keys(fields)) columns.add(name);
-    keyColumns = (keyColumns ?? Object.keys(fields)).filter((name) => cellOf(fields, name) === key);
-  }
-  // The objects from `load --key` contain the key in one of their fields.
-  const hasKeys = keyColumns !== undefined && keyColumns.length > 0;
-  const names = [...columns];
-  const rowOf = (key: string, cells: readonly string[]): string =>
-    `${(hasKeys ? cells : [key, ...cells]).map(quoted).join(',')}\n`;
-  let rows = [`${BOM}${rowOf(columns.has('key') ? '_key' : 'key', names)}`];
-  let left = 0;
-  for await (const { key, siblings } of entries()) {
-    const fields = fieldsOf(siblings);
-    if (fields === undefined) {
-      if (left++ < NAMED_MAX) say(`${forTerminal(key)}: ${kindOf(siblings)} cannot be exported to a table`);
-      continue;
-    }
-    const cells = names.map((name) => cellOf(fields, name));
-    rows.push(rowOf(key, cells));
-    if (rows.length < ROWS_PER_WRITE) continue;
-    if (!(await write(rows.join('')))) return EXIT.ok;
-    rows = [];
-  }
-  await write(rows.join(''));
-  if (left > NAMED_MAX) say(`${left} keys cannot be exported to a table`);
-  return left === 0 ? EXIT.ok : EXIT.error;
-}
-
-function kindOf([first, another]: readonly Sibling[]): string {
-  if (another !== undefined) return 'siblings';
-  return first?.tooLarge === undefined ? 'binary values' : 'large collections';
-}
-
-/** Undefined for siblings, binary values and large collections. */
-function fieldsOf([only, ...others]: readonly Sibling[]): Fields | undefined {
-  if (only === undefined || others.length > 0) return undefined;
-  let text: string;
-  try {
-    text = only.text();
-  } catch {
-    return undefined;
-  }
-  try {
-    const document = parseExact(text);
-    if (isJsonObject(document)) return document;
-  } catch {
-    // It is plain text.
-  }
-  return { value: text };
-}
-
-function cellOf(fields: Fields, name: string): string {
-  const value = Object.hasOwn(fields, name) ? fields[name] : undefined;
-  if (value === undefined || value === null) return '';
-  return typeof value === 'object' ? stringifyExact(value) : String(value);
-}
-
-/** Also quotes semicolons, which some spreadsheets take for separators, and outer spaces, which would be lost. */
-const quoted = (cell: string): string => (/[",;\t\r\n]|^\s|\s$/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell);

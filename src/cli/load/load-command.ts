@@ -4,11 +4,12 @@ import { bucketPath } from '../../client/object-path.ts';
 import { FatalError, messageOf } from '../../contracts/errors.ts';
 import { readableSize } from '../../core/text/readable-size.ts';
 import { loadHashes } from '../../system/hash.ts';
+import { bulkClientOf } from '../data/bulk-client.ts';
 import { KeyCount } from '../data/key-count.ts';
 import { type KeyToWrite, KeyWriter } from '../data/key-writer.ts';
 import { EXIT } from '../exit-codes.ts';
 import { countOf, progressText, rateText } from '../progress.ts';
-import { clientOf, type UrlOptions } from '../remote-command.ts';
+import type { UrlOptions } from '../remote-command.ts';
 import { LiveLines, print } from '../terminal.ts';
 import { decompressed } from './decompressed.ts';
 import { FileDecoder } from './file-decoder.ts';
@@ -35,7 +36,7 @@ export async function load(bucket: string, file: string | undefined, options: Lo
   // Checked first, so that an error which affects all lines is reported once.
   bucketPath(bucket);
   const source = file === undefined ? { chunks: process.stdin, bytes: undefined } : open(file);
-  const client = clientOf({ url }, { ringAware: 'checked', batch: true });
+  const client = await bulkClientOf(url, { batch: true });
   await client.cluster();
   const writer = await KeyWriter.of(client, bucket, { r, w });
   const status = new LiveLines({ isDelayed: true });

@@ -1,0 +1,82 @@
+/** Tests `quorate dump --csv` against a real server with an in-memory store. */
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { quorate } from '../../../test/support/command-line.ts';
+import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
+import { QuorateClient } from '../../client/quorate-client.ts';
+import { MemoryStore } from '../../testing/memory-store.ts';
+
+/** Lets a client write after it has read the first page of a listing. */
+class ChangingStore extends MemoryStore {
+  afterPage: (() => Promise<void>) | undefined;
+
+  override async list(...request: Parameters<MemoryStore['list']>): ReturnType<MemoryStore['list']> {
+    const page = await super.list(...request);
+    const { afterPage } = this;
+    this.afterPage = undefined;
+    await afterPage?.();
+    return page;
+  }
+}
+
+let store: ChangingStore;
+let http: TestServer;
+let client: QuorateClient;
+let folder: string;
+beforeEach(async () => {
+  store = new ChangingStore();
+  http = await startHttp(store);
+  client = new QuorateClient([`127.0.0.1:${http.port}`]);
+  folder = mkdtempSync(join(tmpdir(), 'quorate-table-'));
+});
+afterEach(async () => {
+  vi.unstubAllEnvs();
+  rmSync(folder, { recursive: true });
+  await http.server.close();
+});
+
+async function run(args: readonly string[], input?: string) {
+  const { code, stdout, stderr } = await quorate([...args, '--url', `127.0.0.1:${http.port}`], input);
+  return { code, text: stdout.toString(), stderr };
+}
+
+it('prints whole rows while clients add fields, and objects without the key', async () => {
+  await client.put('b', 'a', { json: { id: 'a', state: 'open' } });
+  store.afterPage = async () => {
+    await client.put('b', 'a', { json: { id: 'a', state: 'closed', reason: 'moved' } });
+    await client.put('b', 'b', { json: { state: 'open' } });
+  };
+  expect(await run(['dump', 'b', '--csv'])).toEqual({ code: 0, text: '\ufeffid,state\na,open\n', stderr: '' });
+  expect((await run(['dump', 'b', '--csv'])).text).toBe('\ufeffkey,id,state,reason\na,a,closed,moved\nb,,open,\n');
+});
+
+it.each([
+  ['fields named like the key column', '{"key":1,"_key":2}', '__key'],
+  ['the key in a field without a name', '{"":"a","n":1}', 'key'],
+  ['the key in a field whose name has outer spaces', '{" id":"a"}', 'key'],
+  ['a first field that begins like JSON', '{"[n]":1,"id":"a"}', 'id'],
+  ['deeply nested JSON', `{"list":${'['.repeat(50_000)}${']'.repeat(50_000)}}`, 'key'],
+])('prints a table that load accepts, with %s', async (_name, value, keyColumn) => {
+  await client.put('b', 'a', value);
+  const { code, text } = await run(['dump', 'b', '--csv']);
+  expect(code).toBe(0);
+  expect(await run(['load', 'copy', '--key', keyColumn], text)).toMatchObject({ code: 0 });
+  expect((await client.list('copy')).keys).toEqual(['a']);
+});
+
+it('stops if the header outgrows its limit', async () => {
+  for (let i = 0; i < 17; i++) await client.put('b', `${i}`, { json: { [`${i}`.padEnd(1_000_000, 'x')]: 1 } });
+  const stderr = expect.stringContaining('the names of the fields take more than 16 MiB');
+  expect(await run(['dump', 'b', '--csv'])).toEqual({ code: 1, text: '', stderr });
+});
+
+it('keeps its rows beside the output, or else in the temporary folder, and leaves no file', async () => {
+  await client.put('b', 'a', 'text');
+  vi.stubEnv('TMPDIR', join(folder, 'missing'));
+  const stderr = expect.stringContaining(`cannot use a temporary file in ${join(folder, 'missing')}`);
+  expect(await run(['dump', 'b', '--csv'])).toEqual({ code: 1, text: '', stderr });
+  expect(await run(['dump', 'b', '--csv', '--output', join(folder, 'b.csv')])).toMatchObject({ code: 0 });
+  expect(readdirSync(folder)).toEqual(['b.csv']);
+});
