@@ -165,25 +165,45 @@ export class KeyWriter {
 
   private async writeWhole(key: KeyToWrite): Promise<void> {
     this.pieces.forget(key.key);
-    const write = ({ deletesFirst }: { readonly deletesFirst: boolean }): Promise<void> => {
-      let operation: Writes | undefined;
-      return this.withRetries(key.name, async () => {
-        const live = withoutExpired(key);
-        if (live.merged === undefined) return this.replace(live, deletesFirst);
-        // Retries must repeat the operation: nodes reject a different one with the same idempotency key.
-        operation ??= await this.operationOf(key.key, live.merged, await this.find(key), deletesFirst);
-        return allOf(operation());
-      });
-    };
     try {
-      await write({ deletesFirst: false });
+      await this.writeValues(key, { deletesFirst: false });
     } catch (error) {
       const pieces = hasCode(error, 'value-too-large') ? piecesOfLine(key) : [];
       if (pieces.length > 0) return this.writePieces(key, pieces);
       if (!mustDeleteFirst(key, error)) throw error;
-      await write({ deletesFirst: true });
+      await this.recreate(key);
     }
     this.done.add(key.key);
+  }
+
+  private writeValues(key: KeyToWrite, { deletesFirst }: { readonly deletesFirst: boolean }): Promise<void> {
+    let operation: Writes | undefined;
+    return this.withRetries(key.name, async () => {
+      const live = withoutExpired(key);
+      if (live.merged === undefined) return this.replace(live, deletesFirst);
+      // Retries must repeat the operation: nodes reject a different one with the same idempotency key.
+      operation ??= await this.operationOf(key.key, live.merged, await this.find(key), deletesFirst);
+      return allOf(operation());
+    });
+  }
+
+  /**
+   * Deletes the key, and writes it. Each entry that an operation adds stores the expiry, so a full set or map that got
+   * its expiry last fits only if it does so again.
+   */
+  private async recreate(key: KeyToWrite): Promise<void> {
+    try {
+      await this.writeValues(key, { deletesFirst: true });
+    } catch (error) {
+      const { merged } = key;
+      if (merged?.expires === undefined || merged.expires === 'never' || merged.type === 'counter') throw error;
+      if (!hasCode(error, 'value-too-large')) throw error;
+      await this.writeValues({ ...key, merged: { ...merged, expires: 'never' } }, { deletesFirst: true });
+      // Removing what is not there changes only the expiry.
+      const value = this.client.merged(merged.type, this.bucket, key.key);
+      const options = { ...this.options, expires: merged.expires };
+      await this.withRetries(key.name, () => value.operate({ remove: [randomUUID()] }, options));
+    }
   }
 
   private async writePieces({ key, name }: KeyToWrite, pieces: readonly DumpedPiece[]): Promise<void> {

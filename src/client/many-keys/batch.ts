@@ -1,5 +1,5 @@
 import { unpack } from 'msgpackr';
-import { bufferOf } from '../../core/bytes.ts';
+import { bufferOf, isWellFormed } from '../../core/bytes.ts';
 import { stringifyExact, trackRounding } from '../../core/text/exact-json.ts';
 import type { CrdtType } from '../../core/versions/version.ts';
 import { packDocument } from '../../encoding/message-pack.ts';
@@ -167,18 +167,28 @@ export function putItem(key: string, { body: value, contentType }: EncodedBytes,
 const writeFields = (options: VersionOptions) =>
   definedFields({ ...sentConditions(options), idempotencyKey: options.idempotencyKey, r: options.writeR });
 
-/** As MessagePack, unless that would round a number: the command line passes exact ones in its operations. */
+/** As MessagePack, unless that would change an operation. The command line passes exact numbers in its operations. */
 export function encodeBatch(items: readonly SentItem[]): {
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Uint8Array;
 } {
-  const { result: packed, hasRounded } = trackRounding(() => packDocument({ items }));
-  if (!hasRounded) return { headers: { 'content-type': 'application/msgpack' }, body: packed };
+  if (items.every(({ type, operation }) => type !== 'map' || isPackable(operation))) {
+    const { result: packed, hasRounded } = trackRounding(() => packDocument({ items }));
+    if (!hasRounded) return { headers: { 'content-type': 'application/msgpack' }, body: packed };
+  }
   const jsonItems = items.map(({ value, ...item }) => ({
     ...item,
     valueBase64: value && bufferOf(value).toString('base64'),
   }));
   return { headers: { 'content-type': 'application/json' }, body: Buffer.from(stringifyExact({ items: jsonItems })) };
+}
+
+/** JSON in a map may have lone surrogates, which the UTF-8 of MessagePack lacks. */
+function isPackable(json: unknown): boolean {
+  if (typeof json === 'string') return isWellFormed(json);
+  if (typeof json !== 'object' || json === null || ArrayBuffer.isView(json)) return true;
+  if (Array.isArray(json)) return json.every(isPackable);
+  return Object.entries(json).every(([name, value]) => isWellFormed(name) && isPackable(value));
 }
 
 export function batchResults(

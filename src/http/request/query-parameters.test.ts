@@ -144,6 +144,7 @@ const BAD: readonly (readonly [method: string, query: string, field: string])[] 
     '2026-12-20T00:53:00',
     '2026-12-20T00:53:00+99:00',
     '1999-12-20T00:53:00Z',
+    '+275760-09-14T00:00:00.000Z',
     'never&ttl=1s',
   ].map((expires) => ['PUT', `?expires=${expires}`, 'expires'] as const),
   ['GET', '?expires=never', 'expires'],
@@ -171,6 +172,8 @@ describe('a time of expiry reaches the store in ms, as reads return it and as pr
     ['Sun, 20 Dec 2026 00:53:00 GMT', 1_797_727_980_000],
     ['2026-12-20T02:53:00.206123+02:00', 1_797_727_980_206],
     ['2026-12-19T22:53:00-02:00', 1_797_727_980_000],
+    ['+275760-09-13T00:00:00.000Z', 8.64e15],
+    ['Sat, 13 Sep 275760 00:00:00 GMT', 8.64e15],
     ['never', Number.POSITIVE_INFINITY],
   ])('%s', async (expires, ttlMs) => {
     // With an unencoded plus, which has become a space; as forms encode it; and percent-encoded.

@@ -187,9 +187,9 @@ export function parseTimeout(text: string): number | undefined {
   return timeoutMs <= TIMEOUT_MS_MAX ? timeoutMs : undefined;
 }
 
-/** An unencoded plus has become a space. In a time, that can only be the sign of its offset. */
+/** An unencoded plus has become a space. In a time, that can only be the sign of its year or offset. */
 function expiryOf(ttl: string | undefined, expires: string | undefined): number | undefined {
-  const time = expires?.replace(/ (?=\d\d:\d\d$)/, '+');
+  const time = expires?.replace(/^ (?=\d{6}-)| (?=\d\d:\d\d$)/, '+');
   return expiryFrom(ttl, time, (name, forms) => badParameter(name, `is ${forms}`));
 }
 
@@ -208,12 +208,14 @@ export function expiryFrom(
 
 /** A JSON time (RFC 3339): in any time zone, and with up to nanoseconds. */
 const JSON_TIME = z.regexes.datetime({ offset: true });
-const HTTP_TIME = /^[A-Z][a-z]{2}, \d\d [A-Z][a-z]{2} \d{4} \d\d:\d\d:\d\d GMT$/;
+/** How reads return a year after 9999, which Redis clients can set. */
+const FAR_TIME = /^\+\d{6}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
+const HTTP_TIME = /^[A-Z][a-z]{2}, \d\d [A-Z][a-z]{2} \d{4,6} \d\d:\d\d:\d\d GMT$/;
 const EXPIRY_FORMS = 'never, or a time after 2001 with its zone, such as 2031-05-01T12:00:00Z';
 
 /** Parses one of {@link EXPIRY_FORMS}, or the form of the header `Expires`. Undefined for anything else. */
 function parseExpiry(text: string): number | undefined {
   if (text === 'never') return UNLIMITED;
-  const ms = JSON_TIME.test(text) || HTTP_TIME.test(text) ? Date.parse(text) : Number.NaN;
+  const ms = [JSON_TIME, HTTP_TIME, FAR_TIME].some((form) => form.test(text)) ? Date.parse(text) : Number.NaN;
   return isAbsoluteExpiry(ms) ? ms : undefined;
 }
