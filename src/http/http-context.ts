@@ -1,19 +1,9 @@
-import type { Registry } from 'prom-client';
-import type { StoreApi } from '../admin/api.ts';
-import { StoreError } from '../contracts/errors.ts';
-import type { Clock, Logger, Random } from '../contracts/ports.ts';
-import type { NodeId } from '../core/ids.ts';
 import type { BackupStream } from '../features/backups/backup-source.ts';
-import type { PauseDetector } from '../membership/failure-detection/heartbeats.ts';
-import { TickBudget } from '../scheduling/tick-budget.ts';
 import { TickQueue } from '../scheduling/tick-queue.ts';
-import { AdmissionControl } from '../serving/admission/admission-control.ts';
-import type { NodeWaits } from '../serving/admission/loop-monitor.ts';
-import { BodyBudget } from '../serving/body-budget.ts';
-import { type AccessOptions, type Bearer, Guard } from '../serving/guard.ts';
+import type { Bearer } from '../serving/guard.ts';
 import type { WritePiece } from '../serving/piece-write.ts';
-import type { Service } from '../serving/service.ts';
-import { NEGLIGIBLE_WAIT_MS, SocketBacklog, timeLeft } from '../serving/socket-backlog.ts';
+import { Service, type ServiceOptions } from '../serving/service.ts';
+import { NEGLIGIBLE_WAIT_MS, timeLeft } from '../serving/socket-backlog.ts';
 import type { SupervisedProcess } from '../serving/supervised-process.ts';
 import { WriteThrottle } from './batch/write-throttle.ts';
 import { type OriginOptions, OriginPolicy } from './browser/origin-policy.ts';
@@ -24,29 +14,14 @@ import type { RequestContext } from './request/request-context.ts';
 import { creationTag } from './response/representations.ts';
 import type { FlatHeaders } from './response/response.ts';
 
-export interface HttpOptions extends OriginOptions {
-  readonly api: StoreApi;
-  readonly node: NodeId;
+export interface HttpOptions extends ServiceOptions, OriginOptions {
   readonly limits: HttpLimits;
-  readonly clock: Clock;
-  /** The node's own, which its scans use too. Default: a new one, on the real event loop. */
-  readonly tickBudget?: TickBudget;
-  /** Default: the node is never idle, and its peers are near. */
-  readonly waits?: NodeWaits;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly version: string;
-  readonly metrics: Registry;
   /** Begins a backup of the node's store. Errors: not-ready, overloaded. Default: there is no store. */
   readonly backup?: () => BackupStream;
   /** Default: collections cannot be written in pieces. */
   readonly writePiece?: WritePiece;
-  /** Default: there is no secret, and no token is needed. */
-  readonly access?: AccessOptions;
   /** As `Store.writeRate`. Default: batches are never throttled. */
   readonly writeRate?: () => number;
-  /** Default: this process is never paused. */
-  readonly pause?: PauseDetector;
   /** Default: the node does not share its machine's address. */
   readonly machine?: Pick<SupervisedProcess, 'isSharedPort' | 'isReady' | 'hasQuorum' | 'processes' | 'allMetrics'>;
   /** Default: the node has no web UI. */
@@ -54,42 +29,19 @@ export interface HttpOptions extends OriginOptions {
 }
 
 /** The state that all requests of a node's HTTP server share. */
-export class HttpContext implements Service {
-  readonly api: StoreApi;
-  readonly budget: BodyBudget;
-  readonly backlog: SocketBacklog;
+export class HttpContext extends Service<HttpOptions> {
   readonly afterReads = new TickQueue();
-  readonly admission: AdmissionControl;
-  readonly tickBudget: TickBudget;
   readonly writeThrottle: WriteThrottle;
   readonly metrics: HttpMetrics;
   readonly originPolicy: OriginPolicy;
-  readonly guard: Guard | undefined;
-  /** Requests in flight. Those that wait for an earlier one on their connection do not count. */
-  inFlight = 0;
   draining = false;
   readonly feeds = new Set<RequestContext>();
-  private readonly tooManyRequests: StoreError;
-  private rejectedRequests = 0;
   private hasBeenReady = false;
   private creationTag: string | undefined;
 
-  constructor(readonly options: HttpOptions) {
-    this.api = options.api;
+  constructor(options: HttpOptions) {
+    super(options);
     this.originPolicy = new OriginPolicy(options);
-    this.guard = options.access && new Guard(options.access);
-    this.budget = new BodyBudget(options.limits.bodyBytes);
-    this.backlog = new SocketBacklog(options.pause);
-    const { clock, api, limits, tickBudget = new TickBudget(clock, setImmediate) } = options;
-    this.tickBudget = tickBudget;
-    this.admission = new AdmissionControl({
-      clock,
-      tickBudget,
-      waits: options.waits ?? { idleMs: () => 0, nearestPeerMs: () => 0 },
-      throttled: api.requests.throttled,
-      requestsMax: limits.requests,
-    });
-    this.tooManyRequests = new StoreError('overloaded', `${limits.requests} requests are already being served`);
     this.writeThrottle = new WriteThrottle(options.clock, options.writeRate);
     this.metrics = new HttpMetrics(options.metrics, () => ({
       inFlight: this.inFlight,
@@ -176,12 +128,5 @@ export class HttpContext implements Service {
   addressedMachine({ socket }: RequestContext): HttpOptions['machine'] {
     const { machine } = this.options;
     return machine?.isSharedPort(socket) ? machine : undefined;
-  }
-
-  /** At `limits.requests`, rejects a waiting request or, if there is none, the new one. Errors: `overloaded`. */
-  makeRoom(): void {
-    if (this.inFlight <= this.options.limits.requests) return;
-    this.rejectedRequests++;
-    if (!this.admission.evict(this.tooManyRequests)) throw this.tooManyRequests;
   }
 }

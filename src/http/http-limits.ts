@@ -103,6 +103,3 @@ function reservedDescriptors({ limits, nodes }: ClusterConfig): number {
   const segments = Math.ceil(limits.memtableBytes / SEGMENT_BYTES);
   return OWN_DESCRIPTORS + REJECTED_MAX + 2 * segments + 4 * nodes.length;
 }
-
-/** The longest wait of a batch or large value without a timeout: a third of the 60 s that a request may take. */
-export const BULK_WAIT_MS_MAX = 20_000;

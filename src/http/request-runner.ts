@@ -35,7 +35,8 @@ function finish(http: HttpContext, ctx: RequestContext): void {
   const kind = kindOf(ctx, status);
   if (kind !== undefined) http.api.requests.count(kind, outcomeOf(status), tookMs, nowMs);
   http.inFlight--;
-  ctx.grant?.release();
+  http.setAwaitsClient(ctx, false);
+  ctx.grant?.end();
   ctx.connection.next();
 }
 

@@ -1,4 +1,3 @@
-import { HttpContext } from '../../src/http/http-context.ts';
 import { Session } from '../../src/redis/connection/session.ts';
 import { CommandRunner } from '../../src/redis/dispatch/command-runner.ts';
 import { interpret } from '../../src/redis/dispatch/interpreter.ts';
@@ -6,6 +5,7 @@ import { KeyQueue } from '../../src/redis/keys/key-queue.ts';
 import { encodeReply } from '../../src/redis/protocol/reply.ts';
 import { RedisServer } from '../../src/redis/server.ts';
 import { TickBudget } from '../../src/scheduling/tick-budget.ts';
+import { Service } from '../../src/serving/service.ts';
 import { MemoryStore } from '../../src/testing/memory-store.ts';
 import { httpOptions } from './http-server.ts';
 import type { InProcessCluster } from './in-process-cluster.ts';
@@ -16,7 +16,7 @@ export type RedisConnection = (...words: readonly string[]) => Promise<string>;
 export function redisDepsOf(cluster: InProcessCluster, id: string): RedisServer['deps'] {
   const { api, redis } = cluster.node(id);
   const { clock } = cluster;
-  const service = new HttpContext({ ...httpOptions(new MemoryStore()), api, clock, tickBudget: new TickBudget(clock) });
+  const service = new Service({ ...httpOptions(new MemoryStore()), api, clock, tickBudget: new TickBudget(clock) });
   return new RedisServer(service, redis).deps;
 }
 

@@ -12,7 +12,7 @@ import { headerBytes } from '../../encoding/header-text.ts';
 import { decodeBase64 } from '../../encoding/json-value.ts';
 import { checkKey } from '../../serving/names.ts';
 import { valueBytesMax, valueBytesMaxOfKey } from '../../serving/value-limit.ts';
-import { putOf } from '../data/kv-routes.ts';
+import { putOf } from '../data/key-requests.ts';
 import type { HttpContext } from '../http-context.ts';
 import { operationBytesMax } from '../http-limits.ts';
 import { expiryFrom } from '../request/query-parameters.ts';

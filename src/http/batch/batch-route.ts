@@ -2,11 +2,11 @@ import { Hono } from 'hono';
 import { StoreError } from '../../contracts/errors.ts';
 import { quorumProblem } from '../../core/quorum/quorum-spec.ts';
 import { withExactNumbers } from '../../core/text/exact-json.ts';
-import { batchDemand } from '../../serving/admission/demand.ts';
-import { defaultTimeoutMs } from '../data/kv-routes.ts';
+import { batchDemand, FEW_KEYS_MAX, smallBatchDemand } from '../../serving/admission/demand.ts';
+import { longestWaitMs } from '../../serving/admission/work-kinds.ts';
 import { type Environment, nodeHandler } from '../environment.ts';
 import type { HttpContext } from '../http-context.ts';
-import { BATCH_ITEMS_MAX, BULK_WAIT_MS_MAX, batchBytesMax, batchValuesMax } from '../http-limits.ts';
+import { BATCH_ITEMS_MAX, batchBytesMax, batchValuesMax } from '../http-limits.ts';
 import { allow } from '../middleware/allow.ts';
 import { readMessagePack } from '../request/message-pack.ts';
 import { batchParameters } from '../request/query-parameters.ts';
@@ -15,7 +15,7 @@ import type { RequestContext } from '../request/request-context.ts';
 import type { RequestHeaders } from '../request/request-headers.ts';
 import { badHeader, rejectContentEncoding } from '../request/request-headers.ts';
 import { BATCH_PREFIX, decodeBucket } from '../request/request-target.ts';
-import { backlogCheck, takeTurn } from '../request/request-turn.ts';
+import { backlogCheck, defaultTimeoutMs, extensionSince, takeTurn } from '../request/request-turn.ts';
 import { rejectConditionalWrite } from '../request/write-condition.ts';
 import { JSON_TYPE, LINES_TYPE } from '../response/representations.ts';
 import { sendBytes } from '../response/response.ts';
@@ -103,16 +103,13 @@ async function serveBatch(runner: BatchRunner, format: Format): Promise<void> {
   const body = await collectBody(http, ctx, bytesMax, { checkLoad: backlogCheck(http, bucket, batchDemand) });
   const arrivedMs = clock.monotonicMs();
   runner.placeMs = arrivedMs;
-  // Half of the timeout is left for the items.
-  const waitMsMax = parameters.timeoutMs === undefined ? BULK_WAIT_MS_MAX : parameters.timeoutMs / 2;
-  await takeTurn(http, ctx, batchDemand(bucket, body.length), waitMsMax);
-  const items = await readItems(http, bucket, format.read(body, batchValuesMax(limits)));
-  if (items.some(({ change }) => change !== undefined))
+  const items = await readItems(http, bucket, await parseInTurn(runner, format, body));
+  const defaultMs = defaultTimeoutMs(http, body.length);
+  if (items.some(({ change }) => change !== undefined)) {
+    const waitMsMax = longestWaitMs('batches', parameters.timeoutMs, defaultMs);
     await waitForDisk(http, ctx, body.length, arrivedMs + waitMsMax - clock.monotonicMs());
-  // The wait extends the default timeout, unless the client may have given up meanwhile (rule no-late-writes).
-  const defaultMs =
-    defaultTimeoutMs(http, body.length) + (http.waitedMs(ctx) === 0 ? 0 : ctx.clientWaitedMs(arrivedMs));
-  const running = runAll(runner, items, defaultMs, bytesMax);
+  }
+  const running = runAll(runner, items, defaultMs + extensionSince(http, ctx, arrivedMs), bytesMax);
   ctx.grant?.release();
   const done = await running;
   const failed = done.find((outcome) => outcome.kind === 'failed');
@@ -124,6 +121,26 @@ async function serveBatch(runner: BatchRunner, format: Format): Promise<void> {
   const epoch = epochOf(outcomes);
   if (epoch > 0) headers.push('Quorate-Epoch', String(epoch));
   sendBytes(ctx, 200, headers, format.write(outcomes, ctx.headers));
+}
+
+/**
+ * Only parsing shows whether a short body has few keys. One that has more waits again, as bulk work, and is parsed
+ * again then: its items would take far more memory meanwhile than its bytes do.
+ */
+async function parseInTurn(runner: BatchRunner, format: Format, body: Buffer): Promise<readonly unknown[]> {
+  const { http, ctx, bucket, parameters } = runner;
+  const parse = () => format.read(body, batchValuesMax(http.options.limits));
+  const small = smallBatchDemand(bucket, body.length);
+  if (small !== undefined) await takeTurn(http, ctx, small, parameters.timeoutMs);
+  let items = small && parse();
+  if (items !== undefined && items.length <= FEW_KEYS_MAX) {
+    runner.admittedKeys = FEW_KEYS_MAX;
+    return items;
+  }
+  const turn = takeTurn(http, ctx, batchDemand(bucket, body.length), parameters.timeoutMs);
+  if (turn !== undefined) items = undefined;
+  await turn;
+  return items ?? parse();
 }
 
 /** Waits for a disk that is behind, without a seat. Errors: `overloaded`. */

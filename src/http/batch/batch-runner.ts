@@ -7,9 +7,9 @@ import { TIMEOUT_MS_MAX } from '../../core/timeout.ts';
 import { jsonValue } from '../../encoding/json-value.ts';
 import { packDocument } from '../../encoding/message-pack.ts';
 import { OutOfBounds, PreconditionFailed } from '../../features/linearizable/requests/precondition-failed.ts';
-import { itemsDemand } from '../../serving/admission/demand.ts';
+import { costOfBytes, itemsDemand } from '../../serving/admission/demand.ts';
 import type { Grant, Work } from '../../serving/admission/work.ts';
-import { permissionOf } from '../data/kv-routes.ts';
+import { permissionOf } from '../data/key-requests.ts';
 import type { HttpContext } from '../http-context.ts';
 import type { batchParameters } from '../request/query-parameters.ts';
 import type { RequestContext } from '../request/request-context.ts';
@@ -38,6 +38,8 @@ export class BatchRunner {
   readonly ageMs: number | undefined;
   /** The items' place in their flow. Undefined for a stream, which could otherwise keep later batches out for ever. */
   placeMs: number | undefined;
+  /** The most keys that the request was admitted for, which decides the flow of its items. */
+  admittedKeys = Number.POSITIVE_INFINITY;
   private readonly latest = new Map<string, RunningItem>();
   private pendingWrites: { readonly item: RunningItem; readonly request: WriteRequest }[] = [];
 
@@ -101,16 +103,17 @@ class RunningItem implements Work {
   ) {
     const { http, ctx } = runner;
     const { timeoutMs } = runner.parameters;
-    const waitedMs = item.change === undefined ? 0 : http.waitedMs(ctx);
+    const ofReadMs = timeoutMs === undefined ? 0 : ctx.queuedMs;
+    const waitedMs = item.change === undefined ? ofReadMs : http.waitedMs(ctx);
     this.timeoutMs = (timeoutMs ?? defaultMs) - waitedMs;
     this.deadlineMs = http.options.clock.monotonicMs() + (timeoutMs ?? TIMEOUT_MS_MAX) - waitedMs;
   }
 
   queue(): void {
-    const { http, bucket, placeMs } = this.runner;
+    const { http, bucket, placeMs, admittedKeys } = this.runner;
     const { change } = this.item;
     this.queuedMs = http.options.clock.monotonicMs();
-    const demand = itemsDemand(bucket, 1, change?.kind === 'put' ? change.value.length : 0);
+    const demand = itemsDemand(bucket, 1, admittedKeys, change?.kind === 'put' ? change.value.length : 0);
     http.admission.schedule(demand, this, placeMs ?? this.queuedMs);
   }
 
@@ -180,7 +183,7 @@ class RunningItem implements Work {
     const nowMs = options.clock.monotonicMs();
     const counted = outcome.kind === 'failed' ? outcomeOf(PROBLEMS[outcome.error.code].status) : 'served';
     api.requests.count(this.item.change === undefined ? 'reads' : 'writes', counted, nowMs - this.queuedMs, nowMs);
-    this.grant?.release(valueBytesOf(outcome));
+    this.grant?.release(costOfBytes(valueBytesOf(outcome)));
     this.runner.ended(this);
     const value = linearizableValue(outcome);
     if (value?.fencingToken === undefined) return this.done(outcome);

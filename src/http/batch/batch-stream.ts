@@ -1,9 +1,9 @@
 import { StoreError } from '../../contracts/errors.ts';
 import { withExactNumbers } from '../../core/text/exact-json.ts';
 import { LineSplitter } from '../../core/text/line-splitter.ts';
-import { defaultTimeoutMs } from '../data/kv-routes.ts';
 import { BATCH_BYTES_MAX, BATCH_ITEMS_MAX, batchBytesMax, batchValuesMax } from '../http-limits.ts';
 import { ClientGone, parseJson } from '../request/request-body.ts';
+import { defaultTimeoutMs } from '../request/request-turn.ts';
 import { LINES_TYPE } from '../response/representations.ts';
 import { sendHead } from '../response/response.ts';
 import { drained } from '../response/response-stream.ts';
@@ -48,6 +48,8 @@ class LineStream {
   /** The lines without a response, in order. */
   private slots: Slot[] = [];
   private slotBytes = 0;
+  /** Without operations in progress, the stream waits only for its client. */
+  private running = 0;
   /** The length of the lines that were read last and contain a change. */
   private writtenBytes = 0;
   /** Whether the lines that were read last wait for the disk to catch up, so that no more may be read. */
@@ -82,6 +84,7 @@ class LineStream {
     ctx.abortStream = (reason) => (reason.code === 'not-ready' ? this.endReading() : this.fail(reason));
     ctx.onDisconnect = this.onDisconnect;
     if (ctx.socket.destroyed) return this.onDisconnect();
+    this.countRunning(0);
     incoming.on('readable', this.readAvailable);
     this.readAvailable();
   }
@@ -158,7 +161,9 @@ class LineStream {
   private begin(line: Buffer | undefined): void {
     const bytes = line?.length ?? 0;
     const slot = this.add(bytes);
+    this.countRunning(1);
     const done = (outcome: ItemOutcome): void => {
+      this.countRunning(-1);
       slot.outcome = this.chargeBudget(slot, outcome);
       if (slot === this.slots[0]) this.flushSoon();
     };
@@ -174,6 +179,12 @@ class LineStream {
     }
     if (item.change !== undefined) this.writtenBytes += bytes;
     this.runner.run(item, defaultTimeoutMs(this.runner.http, bytes), done);
+  }
+
+  private countRunning(added: number): void {
+    const { http, ctx } = this.runner;
+    this.running += added;
+    if (this.output !== 'ended') http.setAwaitsClient(ctx, this.running === 0);
   }
 
   private add(bytes: number): Slot {

@@ -1,5 +1,5 @@
 import type { Clock } from '../../contracts/ports.ts';
-import { BULK_WAIT_MS_MAX } from '../http-limits.ts';
+import { BULK_WAIT_MS_MAX } from '../../serving/admission/work-kinds.ts';
 
 /** The longest time for which one reading of the rate holds: the end of a checkpoint lifts the limit at once. */
 const INTERVAL_MS_MAX = 100;

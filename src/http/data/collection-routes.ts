@@ -14,7 +14,7 @@ import type { HttpContext } from '../http-context.ts';
 import { batchBytesMax } from '../http-limits.ts';
 import { allow, type KeyRight } from '../middleware/allow.ts';
 import { pieceParameters } from '../request/query-parameters.ts';
-import { badBody, collectBody, parseJson, rejectBody, tooManyValues } from '../request/request-body.ts';
+import { badBody, collectBody, parseJson, tooManyValues } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { checkWriteHeaders, rejectMeta } from '../request/request-headers.ts';
 import { addressAt, COLLECTIONS_PREFIX } from '../request/request-target.ts';
@@ -23,8 +23,8 @@ import { writeCondition } from '../request/write-condition.ts';
 import { isoDate, LINES_TYPE } from '../response/representations.ts';
 import { problemText, sendEmpty, sendHead } from '../response/response.ts';
 import { ResponseChunk, type ResponseStream, sendStream } from '../response/response-stream.ts';
+import { admittedRead, keyTurn, permissionOf, putOf, writeRequest } from './key-requests.ts';
 import { fencingHeaders, respondToWrite } from './kv-response.ts';
-import { keyTurn, permissionOf, putOf, readRequest, writeRequest } from './kv-routes.ts';
 
 /** The most members in one piece. A larger piece would block the key's coordinator for too long. */
 const PIECE_MEMBERS_MAX = 10_000;
@@ -39,10 +39,8 @@ export const collectionRoutes = new Hono<Environment>()
 const addressOf = ({ path }: RequestContext) => addressAt(path, COLLECTIONS_PREFIX.length);
 
 async function read(http: HttpContext, ctx: RequestContext): Promise<void> {
-  const request = readRequest(http, ctx, addressOf(ctx));
-  if (ctx.hasBody) await rejectBody(http, ctx);
+  const request = await admittedRead(http, ctx, addressOf(ctx));
   requireLinearizable(http, request.bucket);
-  await keyTurn(http, ctx, request.bucket, request);
   const { siblings, quorum } = await http.api.keys.get({ ...request, paged: true });
   const [found] = siblings;
   http.recheckPermission(ctx);

@@ -11,15 +11,15 @@ import type { HttpContext } from '../http-context.ts';
 import { operationBytesMax } from '../http-limits.ts';
 import { allow, type KeyRight } from '../middleware/allow.ts';
 import { badParameter, operationParameters } from '../request/query-parameters.ts';
-import { badBody, readExactJson, rejectBody } from '../request/request-body.ts';
+import { badBody, readExactJson } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { checkWriteHeaders, rejectMeta } from '../request/request-headers.ts';
 import { addressAt, TYPES_PREFIX } from '../request/request-target.ts';
 import { backlogCheck } from '../request/request-turn.ts';
 import { rejectConditionalWrite } from '../request/write-condition.ts';
 import { JSON_TYPE } from '../response/representations.ts';
+import { admittedRead, keyTurn, permissionOf, writeRequest } from './key-requests.ts';
 import { respondToRead, respondToWrite } from './kv-response.ts';
-import { keyTurn, permissionOf, readRequest, writeRequest } from './kv-routes.ts';
 
 /** The routes of counters, sets and maps. */
 export const crdtRoutes = new Hono<Environment>();
@@ -34,10 +34,8 @@ for (const type of CRDT_TYPES) {
 }
 
 async function read(http: HttpContext, ctx: RequestContext, type: CrdtType, at: number): Promise<void> {
-  const request = readRequest(http, ctx, addressAt(ctx.path, at));
-  if (ctx.hasBody) await rejectBody(http, ctx);
+  const request = await admittedRead(http, ctx, addressAt(ctx.path, at));
   if (request.dot !== undefined) throw badParameter('dot', 'is unknown here: there is one value');
-  await keyTurn(http, ctx, request.bucket, request);
   const result = await http.api.keys.get(request);
   respondToRead(http, ctx, { ...result, siblings: ofType(result.siblings, type) });
 }

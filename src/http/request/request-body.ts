@@ -75,6 +75,7 @@ class BodyCollector {
   start(): void {
     const { ctx } = this;
     if (!ctx.incoming.complete) {
+      this.http.setAwaitsClient(ctx, true);
       ctx.failBody = (error) => this.fail(error);
       ctx.onDisconnect = () => this.fail(new ClientGone());
       this.onReadable = () => this.read();
@@ -129,6 +130,7 @@ class BodyCollector {
 
   private stopWatching(): void {
     this.state = 'ended';
+    this.http.setAwaitsClient(this.ctx, false);
     this.ctx.failBody = undefined;
     this.ctx.onDisconnect = undefined;
     if (this.onReadable !== undefined) this.ctx.incoming.off('readable', this.onReadable);

@@ -46,6 +46,8 @@ export class RequestContext {
   heldBytes = 0;
   /** Its seats, once it has been admitted. */
   grant: Grant | undefined;
+  /** How long it has waited for those seats. */
+  queuedMs = 0;
   /** The part of its wait for those seats that does not count towards its default timeout. */
   extensionMs = 0;
   /** Rejects the body that is being read; undefined if none is. */
@@ -109,7 +111,12 @@ export class RequestContext {
    * its side may have given up at any time, and after a pause of this process, its close may still be unread.
    */
   clientWaitedMs(fromMs: number): number {
-    return this.socket.readable ? Math.max(0, this.connection.watchedUntilMs() - fromMs) : 0;
+    return this.socket.readable && !this.hidesClose ? Math.max(0, this.connection.watchedUntilMs() - fromMs) : 0;
+  }
+
+  /** Whether the socket is paused for pipelined requests. It then does not show that its client has closed it. */
+  get hidesClose(): boolean {
+    return this.socket.isPaused() && this.incoming.complete && this.incoming.readableLength === 0;
   }
 
   get hasBody(): boolean {

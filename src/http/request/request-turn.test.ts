@@ -9,6 +9,8 @@ import {
   type TestServer,
 } from '../../../test/support/http-server.ts';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
+import { costOfBytes } from '../../serving/admission/demand.ts';
+import { Flow } from '../../serving/admission/flow.ts';
 import { BUSY_LEASE_MS } from '../../serving/admission/seats.ts';
 import { MemoryStore } from '../../testing/memory-store.ts';
 import type { HttpLimits } from '../http-limits.ts';
@@ -94,7 +96,7 @@ test('slow uploads hold no seats', async () => {
 
 test.each([
   ['PUT', '/v1/kv/b/k', LARGE],
-  ['POST', '/v1/batch/b', '{"items":[{"op":"put","key":"k","value":"v","idempotencyKey":"i"}]}'],
+  ['POST', '/v1/batch/b', `{"items":[{"op":"put","key":"k","value":"${LARGE}","idempotencyKey":"i"}]}`],
 ])('the age of a retried %s %s includes its wait in the node', async (method, target, body) => {
   const { http, clock, untilInFlight } = await startBusy();
   const write = vi.spyOn(http.store, 'write');
@@ -114,6 +116,7 @@ test('a large value without a timeout has the whole default timeout after its wa
   await untilInFlight(2);
   clock.advance(BUSY_LEASE_MS);
   expect((await waiting).status).toBe(204);
+  clock.advance(BUSY_LEASE_MS);
   await put('/v1/kv/b/at-once');
   const [afterWait, atOnce] = write.mock.calls.map(([{ timeoutMs }]) => timeoutMs);
   expect(afterWait).toBe(atOnce);
@@ -126,11 +129,96 @@ test('the wait of a large value counts if pipelined requests could hide that its
   onTestFinished(() => pause.mockRestore());
   const put = (key: string, ...headers: string[]) =>
     requestBytes('PUT', `/v1/kv/b/${key}`, [...headers, `Content-Length: ${LARGE.length}`]) + LARGE;
-  const responses = readResponses(connectTo(http.port), put('first', 'Connection: keep-alive') + put('second'));
+  void readResponses(connectTo(http.port), put('first', 'Connection: keep-alive') + put('second')).catch(() => {});
   await untilInFlight(2);
   const isPausedByServer = (one: unknown) => one instanceof Socket && one.localPort === http.port && one.isPaused();
   await expect.poll(() => pause.mock.contexts.some(isPausedByServer)).toBe(true);
   clock.advance(BUSY_LEASE_MS);
-  await responses;
+  await expect.poll(() => write.mock.calls.length).toBeGreaterThan(0);
   expect(write.mock.calls[0]?.[0].timeoutMs).toBeLessThan(BUSY_LEASE_MS);
+});
+
+const batchOf = (count: number, op = '"op":"get"'): string =>
+  `{"items":[${Array.from({ length: count }, (_, i) => `{${op},"key":"k${i}"}`)}]}`;
+const JSON_BODY = 'Content-Type: application/json';
+
+test('a batch of 32 keys does not wait for bulk work, and one of 33 does', async () => {
+  const { http, clock, untilInFlight } = await startBusy();
+  const many = http.request('POST', '/v1/batch/greedy', [JSON_BODY], batchOf(33));
+  await untilInFlight(2);
+  expect((await http.request('POST', '/v1/batch/greedy', [JSON_BODY], batchOf(32))).status).toBe(200);
+  await untilInFlight(2);
+  clock.advance(BUSY_LEASE_MS);
+  expect((await many).json()).toMatchObject({ items: { length: 33 } });
+});
+
+test('a pipelined batch does not outwait its default timeout, since its client may have left unseen', async () => {
+  const { http, clock, list, untilInFlight } = await startBusy();
+  const write = vi.spyOn(http.store, 'write');
+  const pause = vi.spyOn(Socket.prototype, 'pause');
+  onTestFinished(() => pause.mockRestore());
+  void list();
+  await untilInFlight(2);
+  const batch = batchOf(40, '"op":"put","value":"v"');
+  const first = requestBytes('POST', '/v1/batch/b', [JSON_BODY, 'Connection: keep-alive'], batch);
+  const second = requestBytes('DELETE', '/v1/buckets/unknown/path', [], LARGE);
+  const responses = readResponses(connectTo(http.port), Buffer.concat([first, second].map((one) => Buffer.from(one))));
+  await untilInFlight(3);
+  const isPausedByServer = (one: unknown) => one instanceof Socket && one.localPort === http.port && one.isPaused();
+  await expect.poll(() => pause.mock.contexts.some(isPausedByServer)).toBe(true);
+  clock.advance(BUSY_LEASE_MS);
+  expect((await responses)[0]?.status).toBe(429);
+  expect(write).not.toHaveBeenCalled();
+});
+
+test.each([
+  ['?timeout=10s', 10_000 - BUSY_LEASE_MS],
+  ['', 2000],
+])('after its wait, the reads of a batch with the query "%s" have %i ms', async (query, leftMs) => {
+  const { http, clock, untilInFlight } = await startBusy();
+  const get = vi.spyOn(http.store, 'get');
+  const response = http.request('POST', `/v1/batch/b${query}`, [JSON_BODY], batchOf(40));
+  await untilInFlight(2);
+  clock.advance(BUSY_LEASE_MS);
+  await response;
+  const timeoutMs = get.mock.calls[0]?.[0].timeoutMs;
+  if (query === '') expect(timeoutMs).toBeGreaterThanOrEqual(leftMs);
+  else expect(timeoutMs).toBe(leftMs);
+});
+
+test('the timeout that a listing has sent includes its wait', async () => {
+  const { http, clock, untilInFlight } = await startBusy();
+  const list = vi.spyOn(http.store, 'list');
+  void http.request('GET', '/v1/kv/b?timeout=10s').catch(() => {});
+  await untilInFlight(2);
+  clock.advance(BUSY_LEASE_MS);
+  await expect.poll(() => list.mock.calls).toMatchObject([[{ timeoutMs: 10_000 - BUSY_LEASE_MS }]]);
+});
+
+test.each([
+  [
+    'idle streamed batches',
+    'POST',
+    '/v1/batch/b',
+    ['Content-Type: application/x-ndjson', 'Transfer-Encoding: chunked'],
+  ],
+  ['slow uploads', 'PUT', '/v1/kv/b/slow', ['Content-Length: 10']],
+])('%s do not fill limits.requests', async (_, method, target, headers) => {
+  const { http, untilInFlight } = await startBusy({ requests: 3 });
+  for (let count = 2; count < 8; count++) {
+    void readResponses(connectTo(http.port), requestBytes(method, target, headers)).catch(() => {});
+    await untilInFlight(count);
+  }
+  expect((await http.request('GET', '/v1/kv/b/k')).status).toBe(404);
+});
+
+test('a flow pays for the large values that it reads, by their size', async () => {
+  const http = await startHttp();
+  onTestFinished(() => http.server.close());
+  await http.request('PUT', '/v1/kv/b/small', [], 'v'.repeat(1000));
+  await http.request('PUT', '/v1/kv/b/large', [], LARGE);
+  const noteCost = vi.spyOn(Flow.prototype, 'noteCost');
+  onTestFinished(() => noteCost.mockRestore());
+  for (const key of ['small', 'large']) await http.request('GET', `/v1/kv/b/${key}`);
+  expect(noteCost.mock.calls).toEqual([[costOfBytes(LARGE.length)]]);
 });

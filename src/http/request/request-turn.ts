@@ -1,36 +1,75 @@
+/** How an HTTP request asks for admission, and what its wait does to its timeout. */
+
+import { TIMEOUT_MS_MAX } from '../../core/timeout.ts';
 import type { Demand } from '../../serving/admission/demand.ts';
 import type { Grant } from '../../serving/admission/work.ts';
+import { outwaitsDefault } from '../../serving/admission/work-kinds.ts';
 import { SMALL_BYTES } from '../../serving/body-budget.ts';
 import type { HttpContext } from '../http-context.ts';
 import { type BodyChecks, ClientGone } from './request-body.ts';
 import type { RequestContext } from './request-context.ts';
 
-/** The share of the memory for bodies from which a flow's queue takes no further large ones. */
-const BACKLOG_SHARE = { alone: 3 / 4, shared: 1 / 4 };
+const MIB = 1024 * 1024;
+
+/** Large values take longer to replicate and to write: 1 s more for each MiB. */
+export function defaultTimeoutMs(http: HttpContext, valueBytes: number): number {
+  const valueMs = (valueBytes / MIB) * 1000;
+  return Math.min(TIMEOUT_MS_MAX, http.options.limits.requestTimeoutMs + Math.floor(valueMs));
+}
 
 /**
  * Admits a request whose body has arrived, so that a slow upload holds no seat. Undefined if it may begin now. It keeps
- * its seats until its response begins. Errors: `overloaded`, `unauthorized`, `forbidden`, {@link ClientGone}.
+ * its seats until its response begins. `timeoutMs`: the one that its client has sent. Errors: `overloaded`,
+ * `unauthorized`, `forbidden`, {@link ClientGone}.
  */
 export function takeTurn(
   http: HttpContext,
   ctx: RequestContext,
   demand: Demand,
-  waitMsMax: number,
+  timeoutMs: number | undefined,
 ): Promise<void> | undefined {
+  ctx.grant?.release();
   ctx.grant = http.admission.tryAdmit(demand);
-  return ctx.grant === undefined ? waitForTurn(http, ctx, demand, waitMsMax) : undefined;
+  return ctx.grant === undefined ? waitForTurn(http, ctx, demand, timeoutMs) : undefined;
 }
 
-async function waitForTurn(http: HttpContext, ctx: RequestContext, demand: Demand, waitMsMax: number): Promise<void> {
-  const unseenMs = http.waitedMs(ctx);
-  const isClientClosed = (): boolean => !ctx.socket.readable;
+async function waitForTurn(
+  http: HttpContext,
+  ctx: RequestContext,
+  demand: Demand,
+  timeoutMs: number | undefined,
+): Promise<void> {
+  const { clock } = http.options;
+  const fromMs = clock.monotonicMs();
+  const defaultMs = defaultTimeoutMs(http, ctx.heldBytes);
+  const isExtended = outwaitsDefault(demand.kind);
+  const leftMs = timeoutMs && timeoutMs - ctx.queuedMs;
   const turn = new Promise<Grant>((start, reject) =>
-    http.admission.queueRequest(demand, { start, reject, waitMsMax, unseenMs, isClientClosed }),
+    http.admission.queueRequest(demand, {
+      start,
+      reject,
+      defaultTimeoutMs: defaultMs,
+      // A request whose client may have left unseen must not outwait its default timeout (rule no-late-writes).
+      timeoutMs: () => leftMs ?? (isExtended && ctx.hidesClose ? defaultMs : undefined),
+      unseenMs: http.waitedMs(ctx),
+      isClientClosed: () => !ctx.socket.readable,
+    }),
   );
   ctx.grant = await http.budget.whileQueued(ctx, turn);
+  ctx.queuedMs += Math.floor(clock.monotonicMs() - fromMs);
+  if (isExtended) ctx.extensionMs = extensionSince(http, ctx, fromMs);
   if (ctx.socket.destroyed) throw new ClientGone();
   http.recheckPermission(ctx);
+}
+
+/** What a wait adds to the default timeout: nothing if the client may have given up meanwhile (rule no-late-writes). */
+export function extensionSince(http: HttpContext, ctx: RequestContext, fromMs: number): number {
+  return http.waitedMs(ctx) === 0 ? 0 : Math.floor(ctx.clientWaitedMs(fromMs));
+}
+
+/** The time that a read has after its turn. A timeout that the client has sent includes the wait; the default does not. */
+export function readTimeoutMs(http: HttpContext, { queuedMs }: RequestContext, sentMs: number | undefined): number {
+  return sentMs === undefined ? http.options.limits.requestTimeoutMs : Math.max(1, sentMs - queuedMs);
 }
 
 /**
@@ -44,13 +83,9 @@ export function backlogCheck(
 ): Required<BodyChecks>['checkLoad'] {
   return (bytes, isFinal) => {
     if (bytes <= SMALL_BYTES) return false;
-    const ofShare = (share: number): Demand => demandOf(bucket, share * options.limits.bodyBytes);
-    const demand = demandOf(bucket, bytes);
-    if (!isFinal && demand.kind !== ofShare(1).kind) return false;
-    admission.checkBacklog(demand, {
-      alone: ofShare(BACKLOG_SHARE.alone).cost,
-      shared: ofShare(BACKLOG_SHARE.shared).cost,
-    });
+    const [demand, largest] = [demandOf(bucket, bytes), demandOf(bucket, options.limits.bodyBytes)];
+    if (!isFinal && demand.kind !== largest.kind) return false;
+    admission.checkBacklog(demand, largest.cost);
     return true;
   };
 }

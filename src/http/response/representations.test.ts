@@ -5,7 +5,7 @@ import { ERROR_CODES, StoreError } from '../../contracts/errors.ts';
 import type { SiblingView } from '../../coordinator/api.ts';
 import { actorOf } from '../../core/causality/dot.ts';
 import { logIndex, memberNumber } from '../../core/ids.ts';
-import { serverKey } from '../data/kv-routes.ts';
+import { serverKey } from '../data/generated-keys.ts';
 import { decodeKey, kvAddress, kvPath } from '../request/request-target.ts';
 import { creationTag, etagOf, isoDate, preferredType, siblingsJson, siblingsMultipart } from './representations.ts';
 import { PROBLEMS, problemText } from './response.ts';

@@ -131,7 +131,11 @@ class StreamSender {
       http.recheckPermission(ctx);
       if (socket.destroyed) throw new ClientGone();
       this.isWithinChunk = true;
-      if (!outgoing.write(bytes.subarray(at, at + SLICE_BYTES))) await drained(socket, http.options.clock);
+      if (outgoing.write(bytes.subarray(at, at + SLICE_BYTES))) continue;
+      // A feed does not count as in flight anyway.
+      http.setAwaitsClient(ctx, ctx.area !== 'feed');
+      await drained(socket, http.options.clock);
+      http.setAwaitsClient(ctx, false);
     }
     if (socket.destroyed) throw new ClientGone();
     this.isWithinChunk = false;

@@ -1,6 +1,7 @@
 import { STATUS_CODES } from 'node:http';
 import type { ErrorCode, StoreError } from '../../contracts/errors.ts';
 import { bufferOf } from '../../core/bytes.ts';
+import { costOfBytes } from '../../serving/admission/demand.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { EVENTS_TYPE, feedType, httpDate, JSON_TYPE, METHODS } from './representations.ts';
 
@@ -18,7 +19,7 @@ export function sendBytes(ctx: RequestContext, status: number, headers: FlatHead
   writeHead(ctx, status, headers);
   if (body.length <= ONE_WRITE_BYTES) ctx.outgoing.end(bufferOf(body).toString('latin1'), 'latin1');
   else ctx.outgoing.end(body);
-  ctx.grant?.release(body.length);
+  ctx.grant?.release(costOfBytes(body.length));
 }
 
 export function sendEmpty(ctx: RequestContext, status: number, headers: FlatHeaders): void {

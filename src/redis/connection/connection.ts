@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { StoreError } from '../../contracts/errors.ts';
-import { keyDemand } from '../../serving/admission/demand.ts';
+import { commandsDemand } from '../../serving/admission/demand.ts';
 import type { Grant } from '../../serving/admission/work.ts';
 import { NEGLIGIBLE_WAIT_MS } from '../../serving/socket-backlog.ts';
 import type { Waiter } from '../blocking/waiter.ts';
@@ -65,7 +65,8 @@ export class Connection {
   private requestBytes = 0;
   private replyBytes = 0;
   private waitedMs = 0;
-  private awaitsAdmission = false;
+  /** `needed`: a request has begun, and asks for admission once the commands of the current read are in the queue. */
+  private turn: 'needed' | 'awaited' | 'granted' = 'granted';
   private isPaused = false;
   /** Nothing more is read, and the connection closes after the last reply. */
   private isEnding = false;
@@ -152,7 +153,8 @@ export class Connection {
 
   /** Sends the replies that are next in order, unless the client reads too slowly: each write takes a buffer. */
   send(): void {
-    if (!this.socket.destroyed && this.socket.writableLength >= UNSENT_BYTES_MAX) return;
+    this.noteUnread();
+    if (this.isUnread) return;
     let [text, count] = [this.pushed, 0];
     for (const pendingReply of this.pending) {
       // The replies of a long pipeline could together exceed the maximum length of a string.
@@ -167,9 +169,19 @@ export class Connection {
     this.pushed = '';
     this.replyBytes -= text.length;
     if (!this.socket.destroyed) this.socket.write(text, 'latin1');
+    this.noteUnread();
     if (this.pending.length === 0 && count > 0) this.endRequest();
     else if (this.pending[0]?.text !== undefined) this.deps.sendSoon(this);
     this.resume();
+  }
+
+  private get isUnread(): boolean {
+    return !this.socket.destroyed && this.socket.writableLength >= UNSENT_BYTES_MAX;
+  }
+
+  private noteUnread(): void {
+    const isInFlight = this.pending.length > 0 && this.waiter === undefined;
+    this.deps.service.setAwaitsClient(this, isInFlight && this.isUnread);
   }
 
   /** Sends a message after the replies that are complete, and before those of commands that still run. */
@@ -268,6 +280,7 @@ export class Connection {
     const { service } = this.deps;
     this.waiter = waiter;
     service.inFlight += waiter === undefined ? 1 : -1;
+    this.noteUnread();
     if (!this.mayWait) this.stopWaiting();
   }
 
@@ -323,7 +336,8 @@ export class Connection {
   }
 
   private begin(): void {
-    if (!this.awaitsAdmission) this.queue.begin();
+    if (this.turn === 'needed') this.askForTurn();
+    else if (this.turn === 'granted') this.queue.begin();
   }
 
   /** Adds the next command's slot. The first pending command counts as a request in flight. */
@@ -357,24 +371,29 @@ export class Connection {
     }
   }
 
-  /** A pipeline can be rejected only here, before its first command. Its commands then take their own seats. */
   private beginRequest(): void {
-    const { service } = this.deps;
-    service.inFlight++;
+    this.deps.service.inFlight++;
     // Commands such as `PING` get their replies while the connection waits. It keeps its place for the next ones.
-    if (this.awaitsAdmission) return;
-    this.awaitsAdmission = true;
+    if (this.turn === 'granted') this.turn = 'needed';
+  }
+
+  /** A pipeline can be rejected only here, before its first command. Its commands then take their own seats. */
+  private askForTurn(): void {
+    const { service } = this.deps;
+    const { requestTimeoutMs } = service.options.limits;
+    this.turn = 'awaited';
     try {
       service.makeRoom();
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       return this.reject(error);
     }
-    const demand = keyDemand(this.session.bucket);
-    this.awaitsAdmission = service.admission.mustWait(demand);
-    if (!this.awaitsAdmission) return;
+    const demand = commandsDemand(this.session.bucket, this.queue.waitingKeys);
+    const grant = service.admission.tryAdmit(demand);
+    if (grant !== undefined) return this.admit(grant);
     service.admission.queueRequest(demand, {
-      waitMsMax: service.options.limits.requestTimeoutMs / 2,
+      timeoutMs: () => requestTimeoutMs,
+      defaultTimeoutMs: requestTimeoutMs,
       unseenMs: this.waitedMs,
       isClientClosed: () => this.isDisconnected,
       start: (granted) => this.admit(granted),
@@ -383,18 +402,15 @@ export class Connection {
   }
 
   private admit(grant: Grant): void {
-    this.awaitsAdmission = false;
+    this.turn = 'granted';
     grant.release();
     this.begin();
   }
 
-  /** Waits until the commands of the current read are in the queue. */
   private reject(error: StoreError): void {
-    queueMicrotask(() => {
-      this.awaitsAdmission = false;
-      this.queue.reject(error);
-      this.begin();
-    });
+    this.turn = 'granted';
+    this.queue.reject(error);
+    this.begin();
   }
 
   private endRequest(): void {

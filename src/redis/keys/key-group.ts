@@ -1,18 +1,19 @@
 import type { RequestOutcome } from '../../admin/request-history.ts';
 import { type ErrorCode, StoreError } from '../../contracts/errors.ts';
 import type { GetResult, SiblingView, WriteRequest, WriteResult } from '../../coordinator/api.ts';
-import { itemsDemand, keyDemand } from '../../serving/admission/demand.ts';
+import { costOfBytes, costOfScript, itemsDemand } from '../../serving/admission/demand.ts';
 import type { Grant, Work } from '../../serving/admission/work.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';
 import type { KeyCommand } from '../commands/command.ts';
 import { envOf } from '../commands/command.ts';
 import { failureOf, wrongBucket } from '../protocol/errors.ts';
 import { type Failure, LongReply, type Reply } from '../protocol/reply.ts';
+import { scriptStepsTaken } from '../scripts/lua-command.ts';
 import { entryOf } from './hash-expiry.ts';
 import { paced } from './stored-reads.ts';
 import { bytesOf, type GroupDeps, type Target, type Task } from './task.ts';
 import { applySteps, updateOf } from './update.ts';
-import { areRejectedTogether, repliesOf } from './update-replies.ts';
+import { areRejectedTogether, repliesOf, scriptStepsOf } from './update-replies.ts';
 import type { WatchedKey } from './watched-key.ts';
 
 interface Queue {
@@ -49,7 +50,7 @@ export class KeyGroup implements Work {
   /** The tasks after the current one, once they are executed one by one. */
   private later: Task[] | undefined;
   private bytes = 0;
-  private readBytes = 0;
+  private measuredCost = 0;
   private isWrite = false;
   private reads = 0;
   private isBegun = false;
@@ -84,11 +85,11 @@ export class KeyGroup implements Work {
   }
 
   /** Waits for admission. */
-  wait(isBulk: boolean): void {
+  wait(total: number): void {
     const { admission } = this.queue.deps.service;
-    const { bucket } = this.target;
-    if (isBulk) admission.schedule(itemsDemand(bucket, 1, this.bytes), this);
-    else admission.schedule(keyDemand(bucket, this.bytes), this, this.addedMs);
+    const demand = itemsDemand(this.target.bucket, 1, total, this.bytes);
+    // The rest of a long pipeline must not keep later batches out.
+    admission.schedule(demand, this, demand.kind === 'batches' ? undefined : this.addedMs);
   }
 
   start(grant: Grant): void {
@@ -162,6 +163,7 @@ export class KeyGroup implements Work {
     result
       .then((written) => {
         this.queue.deps.written(written.quorum.owners);
+        this.measuredCost += costOfScript(scriptStepsOf(written));
         const replies = repliesOf(written, this.tasks.length);
         if (this.isDivisible && areRejectedTogether(this.tasks, replies)) this.divide();
         else this.reply(replies);
@@ -213,10 +215,13 @@ export class KeyGroup implements Work {
     )
       return this.failed(CHANGED);
     const [current] = found.siblings;
-    this.readBytes = current?.value.length ?? 0;
+    this.measuredCost += costOfBytes(current?.value.length ?? 0);
     const compute = (): readonly Reply[] => {
       if (watch?.onChanged === undefined) watch?.watched?.record(found, readMs);
-      return applySteps(this.tasks, current && entryOf(current, env.nowMs, current.pages), env)[0];
+      const stepsBefore = scriptStepsTaken();
+      const [replies] = applySteps(this.tasks, current && entryOf(current, env.nowMs, current.pages), env);
+      this.measuredCost += costOfScript(scriptStepsTaken() - stepsBefore);
+      return replies;
     };
     if (current?.pages === undefined) return this.replyPaced(compute(), current);
     return current.pages.run(compute).then((replies) => this.replyPaced(replies, current));
@@ -266,7 +271,7 @@ export class KeyGroup implements Work {
       service.api.requests.count(command.isWrite ? 'writes' : 'reads', outcome, nowMs - this.startedMs, nowMs);
     if (this.startNext()) return;
     this.isDone = true;
-    this.grant?.release(this.readBytes);
+    this.grant?.release(this.measuredCost);
     this.queue.ended(this, outcome === 'served');
   }
 }

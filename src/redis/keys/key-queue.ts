@@ -20,8 +20,6 @@ export interface AtomicPart {
 
 /** Maximum number of concurrent groups per connection. Their values may be large. */
 const GROUPS_MAX = 64;
-/** More concurrent groups, as of a long `MGET`, are admitted like the items of a batch. */
-const SMALL_GROUPS_MAX = 16;
 
 /** Commands that may run concurrently, since no client could observe it. */
 interface Stage {
@@ -33,7 +31,8 @@ interface Stage {
 }
 
 interface Waiting {
-  wait(isBulk: boolean): void;
+  /** `total`: how many run concurrently, which decides their flow. */
+  wait(total: number): void;
   reject(error: StoreError): void;
 }
 
@@ -52,6 +51,11 @@ export class KeyQueue {
   servedMs = Number.NEGATIVE_INFINITY;
 
   constructor(readonly deps: QueueDeps) {}
+
+  /** The number of keys that would start together. */
+  get waitingKeys(): number {
+    return this.stages.find(({ open }) => open > 0)?.waiting.length ?? 0;
+  }
 
   /** Adds the tasks of one command. Call {@link begin} afterwards. */
   add(tasks: readonly Task[]): void {
@@ -119,8 +123,8 @@ export class KeyQueue {
     if (!hasCapacity && !(this.running === 0 && deps.hasCapacity('oldest'))) return;
     const next = waiting.splice(0, hasCapacity ? GROUPS_MAX - this.running : 1);
     this.running += next.length;
-    const isBulk = this.running > SMALL_GROUPS_MAX;
-    for (const one of next) one.wait(isBulk);
+    const total = this.running;
+    for (const one of next) one.wait(total);
   }
 
   /** Replies with the error to everything that has not started. */

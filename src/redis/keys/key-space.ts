@@ -200,7 +200,9 @@ export async function flush(space: KeySpace): Promise<Reply> {
           const some = entries.slice(at, at + DELETES_AT_ONCE);
           const requests = some.map(({ key }) => ({ bucket, key, ...common }));
           hasBegun = true;
-          await admission.run(itemsDemand(bucket, requests.length), () => Promise.all(api.keys.writeAll(requests)));
+          await admission.run(itemsDemand(bucket, requests.length, Number.POSITIVE_INFINITY), () =>
+            Promise.all(api.keys.writeAll(requests)),
+          );
         }
       }
   } catch (error) {

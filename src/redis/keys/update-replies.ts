@@ -16,12 +16,25 @@ export function repliesOf({ updated }: WriteResult, count: number): readonly Rep
   return repliesFromShortReply(updated?.shortReply ?? UNKNOWN, count);
 }
 
-/** No reply is empty. So an empty one marks the end, and the messages of scripts follow. */
-export function encodeReplies(texts: readonly string[], publications: Uint8Array | undefined): Uint8Array {
+/**
+ * No reply is empty. So an empty one marks the end, and the messages of scripts follow. Last come the steps that scripts
+ * have taken, which release 0.10.0 neither writes nor reads.
+ */
+export function encodeReplies(texts: readonly string[], publications: Uint8Array | undefined, steps = 0): Uint8Array {
   const out = new ByteWriter();
   for (const text of texts) out.latin1(text);
-  if (publications !== undefined) out.varint(0).bytes(publications);
+  if (publications !== undefined || steps > 0) out.varint(0).bytes(publications ?? new Uint8Array());
+  if (steps > 0) out.varint(Math.ceil(steps));
   return out.copy();
+}
+
+/** The steps that the update's scripts have taken at the key's coordinator. The client's flow pays for them. */
+export function scriptStepsOf({ updated }: WriteResult): number {
+  if (updated?.reply === undefined) return 0;
+  const source = new ByteReader(updated.reply);
+  while (source.remaining > 0 && source.bytes().length > 0);
+  if (source.remaining > 0) source.bytes();
+  return source.remaining > 0 ? source.varint() : 0;
 }
 
 export function decodeReplies(encoded: Uint8Array): readonly Reply[] {

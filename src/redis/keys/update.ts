@@ -12,7 +12,7 @@ import { COMMANDS_ON_KEYS } from '../commands/single-key.ts';
 import { encodeReply, Failure, LongReply, type Reply, type RespVersion } from '../protocol/reply.ts';
 import { rejectedTogether, tooLarge } from '../protocol/size-errors.ts';
 import { encodePublications } from '../pubsub/publications.ts';
-import { LUA_COMMANDS } from '../scripts/lua-command.ts';
+import { LUA_COMMANDS, scriptStepsTaken } from '../scripts/lua-command.ts';
 import { ADDPIECE } from './add-piece.ts';
 import { applyCommand, entryOf, toStore } from './hash-expiry.ts';
 import { encodeReplies, shortReplyOf } from './update-replies.ts';
@@ -82,6 +82,7 @@ class RedisUpdate implements Update {
   }
 
   apply(before: CurrentValue | undefined, nowMs: number, ttlMs?: number, paging?: Paging): Updated {
+    const stepsBefore = scriptStepsTaken();
     const entry = before && entryOf(before, nowMs, paging?.pages);
     const defaultExpiresMs = ttlMs === undefined ? NEVER : Math.floor(nowMs) + ttlMs;
     const encoder = new ValueEncoder(before, entry, this.isRestoring ? undefined : this.valueBytesMax, paging);
@@ -121,7 +122,7 @@ class RedisUpdate implements Update {
       change,
       pages,
       lifeMs,
-      reply: encodeReplies(texts, encodePublications(replies)),
+      reply: encodeReplies(texts, encodePublications(replies), scriptStepsTaken() - stepsBefore),
       shortReply: shortReplyOf(texts),
     };
   }

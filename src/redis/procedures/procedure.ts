@@ -10,7 +10,7 @@ import type { Condition } from '../../core/condition.ts';
 import type { Epoch } from '../../core/ids.ts';
 import { DELETE } from '../../core/key-change.ts';
 import { pageIdGenerator } from '../../features/collections/tree/page-format.ts';
-import { multiKeyDemand } from '../../serving/admission/demand.ts';
+import { itemsDemand } from '../../serving/admission/demand.ts';
 import type { Service } from '../../serving/service.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';
 import { CommandError } from '../commands/command-error.ts';
@@ -41,7 +41,7 @@ export async function runProcedure(
   const isWrite = writes.length > 0;
   const [{ bucket } = { bucket: '' }] = targets.values();
   try {
-    return await deps.service.admission.run(multiKeyDemand(bucket, targets.size), () => run(keys));
+    return await deps.service.admission.run(itemsDemand(bucket, targets.size, targets.size), () => run(keys));
   } catch (error) {
     if (error instanceof StoreError) return keys.failureOf(error, isWrite);
     throw error;

@@ -78,6 +78,9 @@ export const sha1 = (text: string): string => createHash('sha1').update(text, 'l
 let lua: LuaMachine | undefined;
 const budget = new StepBudget();
 
+/** The steps of all scripts in this process so far. The difference between two calls measures the scripts between them. */
+export const scriptStepsTaken = (): number => budget.taken;
+
 /** As in Redis, a failing script keeps its changes. Errors: {@link CommandError} at a limit, which discards them. */
 export function runScript({ text, key, args, ...script }: Script, before: Entry | undefined, call: CallEnv): Outcome {
   lua ??= loadLua();

@@ -3,6 +3,8 @@
  * share about a tenth of the node's time. A step is a call or a loop iteration in the interpreter.
  */
 export class StepBudget {
+  /** The steps of all scripts so far. */
+  taken = 0;
   private left = STEPS_MAX;
   private filledMs = 0;
 
@@ -15,6 +17,7 @@ export class StepBudget {
   }
 
   take(steps: number): void {
+    this.taken += steps;
     this.left = Math.max(0, this.left - Math.max(0, steps - STEPS_FREE));
   }
 }

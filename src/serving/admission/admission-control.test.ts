@@ -3,7 +3,7 @@ import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import { TickBudget } from '../../scheduling/tick-budget.ts';
 import { AdmissionControl } from './admission-control.ts';
-import { batchDemand, type Demand, itemsDemand, keyDemand } from './demand.ts';
+import { batchDemand, costOfBytes, type Demand, itemsDemand, keyDemand, smallBatchDemand } from './demand.ts';
 import { GIVE_UP_MS } from './flow.ts';
 import { POLL_MS } from './loop-monitor.ts';
 import { LEASE_MS } from './seats.ts';
@@ -28,14 +28,15 @@ function startNode({ lateMs = 30, idleShare = 0, peerMs = 0, requestsMax = 4096,
   });
 
   /** Each of its requests runs for `workMs`. */
-  function client(demand: Demand, workMs: number, options: Partial<NewRequest> & { readBytes?: number } = {}) {
+  function client(demand: Demand, workMs: number, options: Partial<NewRequest> & { measuredCost?: number } = {}) {
     const self = { waitsMs: [] as number[], rejected: 0, send, keepSending, sendEvery };
     function send(count = 1, next = () => {}) {
       const sentMs = time.monotonicMs();
       const start = (grant: Grant): void => {
         self.waitsMs.push(time.monotonicMs() - sentMs);
         time.after(workMs, () => {
-          grant.release(options.readBytes);
+          grant.release(options.measuredCost);
+          grant.end();
           next();
         });
       };
@@ -43,7 +44,8 @@ function startNode({ lateMs = 30, idleShare = 0, peerMs = 0, requestsMax = 4096,
         self.rejected++;
         time.after(1, next);
       };
-      const request = { start, reject, waitMsMax: 20_000, unseenMs: 0, isClientClosed: () => false, ...options };
+      const timeouts = { timeoutMs: () => undefined, defaultTimeoutMs: 40_000 };
+      const request = { start, reject, ...timeouts, unseenMs: 0, isClientClosed: () => false, ...options };
       for (let i = 0; i < count; i++) {
         const grant = control.tryAdmit(demand);
         if (grant === undefined) control.queueRequest(demand, request);
@@ -95,6 +97,30 @@ describe('turns', () => {
     expect([...noted]).toEqual(['greedy keys delayed', 'greedy keys rejected']);
   });
 
+  test('beside a client with 500 flows, a modest one waits about as long as in a single queue', async () => {
+    const { client, pass } = startNode();
+    for (let i = 0; i < 500; i++) client(keyDemand(`greedy${i}`), 10).keepSending(1);
+    const modest = client(keyDemand('modest'), 10);
+    modest.sendEvery(16);
+    await pass(3000);
+    // 32 seats serve 500 requests in 156 ms.
+    expect(Math.max(...modest.waitsMs)).toBeLessThan(200);
+    expect(modest.waitsMs.length).toBeGreaterThan(170);
+  });
+
+  test.each([
+    ['a few keys do not wait for batches', itemsDemand('b', 1, 1000), itemsDemand('b', 1, 32), 0],
+    ['one key waits only for the next seat beside requests for 32', itemsDemand('b', 1, 32), keyDemand('b'), 20],
+  ])('in one bucket, %s', async (_, greedy, demand, waitMsMax) => {
+    const { client, pass } = startNode();
+    client(greedy, 20).keepSending(2000);
+    const modest = client(demand, 5);
+    modest.sendEvery(10);
+    await pass(500);
+    expect(modest.waitsMs.length).toBeGreaterThan(45);
+    expect(Math.max(...modest.waitsMs)).toBeLessThanOrEqual(waitMsMax);
+  });
+
   test.each([listing('b', 96), keyDemand('b', 1 << 20), batchDemand('b', 1 << 20)])(
     'a small request does not wait for $kind of its own bucket',
     async (demand) => {
@@ -109,7 +135,10 @@ describe('turns', () => {
 
   test('a flow pays for the large values that it reads', async () => {
     const { client, pass } = startNode();
-    const [large, small] = [client(keyDemand('a'), 10, { readBytes: 1 << 20 }), client(keyDemand('b'), 10)];
+    const [large, small] = [
+      client(keyDemand('a'), 10, { measuredCost: costOfBytes(1 << 20) }),
+      client(keyDemand('b'), 10),
+    ];
     for (const one of [large, small]) one.keepSending(40);
     await pass(900);
     expect(small.waitsMs.length / large.waitsMs.length).toBeGreaterThan(25);
@@ -126,7 +155,7 @@ describe('turns', () => {
         started.push(i);
         time.after(200, () => grant.release());
       };
-      control.schedule(itemsDemand('b', 1), { start }, 0);
+      control.schedule(itemsDemand('b', 1, 1000), { start }, 0);
     }
     await pass(4000);
     expect(started).toEqual([...Array(1000).keys(), 'next batch']);
@@ -147,13 +176,20 @@ describe('seats', () => {
     for (const { waitsMs } of clients) expect(Math.max(...waitsMs.slice(-100)) < 20).toBe(isUnlimited);
   });
 
-  test.each([0, 8])('large values do not start in a burst, even if alone and polls are %i ms late', async (lateMs) => {
-    const { client, pass } = startNode({ lateMs });
-    const large = client(keyDemand('b', 1 << 20), 500);
-    large.send(16);
-    await pass(200);
-    expect(large.waitsMs).toHaveLength(1);
-  });
+  test.each([
+    [0, 0, 1],
+    [8, 0, 1],
+    [8, 10, 3],
+  ])(
+    'with polls %i ms late and links of %i ms, %i lone large values start, not a burst',
+    async (lateMs, peerMs, count) => {
+      const { client, pass } = startNode({ lateMs, peerMs });
+      const large = client(keyDemand('b', 1 << 20), 500);
+      large.send(16);
+      await pass(200);
+      expect(large.waitsMs).toHaveLength(count);
+    },
+  );
 
   test('work that hangs loses its seats, and does not free them a second time', async () => {
     const { client, pass } = startNode({ lateMs: 0, requestsMax: 4 });
@@ -164,21 +200,46 @@ describe('seats', () => {
     expect(later.waitsMs).toEqual(Array(4).fill(LEASE_MS));
   });
 
-  test.each([
-    [0, 40],
-    [1, 120],
-  ])('beside %i other flows, a large value of 40 ms keeps its seats for %i ms', async (others, ms) => {
+  test('beside steady traffic, a large value of 40 ms takes all bulk seats for 120 ms', async () => {
     const { client, pass } = startNode();
-    client(keyDemand('other'), 1).send(others);
     const large = client(keyDemand('b', 1 << 20), 40);
-    large.send(2);
-    await pass(200);
-    expect(large.waitsMs).toEqual([0, ms]);
+    client(keyDemand('other'), 1).sendEvery(5);
+    large.keepSending(8);
+    await pass(1000);
+    const { length } = large.waitsMs;
+    await pass(1200);
+    expect(large.waitsMs.length - length).toBe(10);
+  });
+
+  test.each([itemsDemand('b', 1, 1000), keyDemand('b', 1 << 20)])(
+    '$kind give way to steady traffic, but hardly to a trickle',
+    async (demand) => {
+      const startsBeside = async (intervalMs: number) => {
+        const { client, pass } = startNode({ lateMs: 8 });
+        const bulk = client(demand, 30);
+        bulk.keepSending(200);
+        client(keyDemand('other'), 1).sendEvery(intervalMs);
+        await pass(4000);
+        return bulk.waitsMs.length;
+      };
+      const alone = await startsBeside(10_000);
+      expect((await startsBeside(250)) / alone).toBeGreaterThan(0.8);
+      expect((await startsBeside(40)) / alone).toBeLessThan(0.6);
+    },
+  );
+
+  test('the turns in which its own short batches are parsed do not make a bulk load give way', async () => {
+    const { client, pass } = startNode({ lateMs: 8 });
+    const items = client(itemsDemand('b', 1, 1000), 30);
+    items.keepSending(200);
+    client(smallBatchDemand('b', 100_000) as Demand, 1).sendEvery(20);
+    await pass(1000);
+    expect(Math.max(...items.waitsMs.slice(-100))).toBe(0);
   });
 
   test('on a busy node, slow bulk work keeps its seats although some polls are punctual', async () => {
     const { client, pass } = startNode({ lateEvery: 2 });
-    const large = client(keyDemand('b', 1 << 20), 3 * LEASE_MS);
+    const large = client(listing('b', 64), 3 * LEASE_MS);
     large.send(2);
     await pass(900);
     expect(large.waitsMs).toEqual([0, 3 * LEASE_MS]);
@@ -222,12 +283,28 @@ describe('rejections', () => {
     [keyDemand('b', 1 << 20), 60],
   ])('$kind may wait for seconds, but not beyond their own limit', async (demand, count) => {
     const { client, pass } = startNode();
-    const [patient, hasty] = [client(demand, 50), client(demand, 50, { waitMsMax: 100 })];
+    const [patient, hasty] = [client(demand, 50), client(demand, 50, { timeoutMs: () => 200 })];
     patient.send(count);
     hasty.send();
     await pass(3500);
     expect([patient.waitsMs.length, hasty.rejected]).toEqual([count, 1]);
   });
+
+  test.each([
+    [keyDemand('b', 1 << 20), 1, 19],
+    [batchDemand('b', 1 << 20), 1, 19],
+    [keyDemand('b'), 32, 10],
+  ])(
+    'with a timeout of 2 s, $kind that take 100 ms start for as long as their rule allows',
+    async (demand, width, rounds) => {
+      const { client, pass } = startNode();
+      const burst = client(demand, 100, { timeoutMs: () => 2000 });
+      burst.send(30 * width);
+      await pass(3000);
+      expect(Math.abs(burst.waitsMs.length / width - rounds)).toBeLessThanOrEqual(1);
+      expect(burst.rejected).toBe(30 * width - burst.waitsMs.length);
+    },
+  );
 
   test('a pause of the process is no overload', async () => {
     const { client, pass, pause } = startNode();
@@ -270,11 +347,11 @@ describe('rejections', () => {
   test('the backlog of a flow is limited more strictly beside another flow', async () => {
     const { control, client, pass } = startNode();
     const large = keyDemand('greedy', 1 << 20);
-    const check = () => control.checkBacklog(large, { alone: 100 * large.cost, shared: 10 * large.cost });
+    const check = () => control.checkBacklog(large, 40 * large.cost);
     client(large, 5).keepSending(20);
     await pass(100);
     expect(check).not.toThrow();
-    client(keyDemand('modest'), 5).send();
+    client(keyDemand('modest'), 5).sendEvery(5);
     await pass(100);
     expect(check).toThrow('overloaded');
   });

@@ -1,11 +1,12 @@
 import type { ThrottledFlows } from '../../admin/throttled-flows.ts';
 import { StoreError } from '../../contracts/errors.ts';
-import { costOfBytes, type Demand, ITEM_COST, SMALL_COST_MAX } from './demand.ts';
+import { type Demand, ITEM_COST, SMALL_COST_MAX } from './demand.ts';
 import { Flow } from './flow.ts';
 import { type Lateness, type LoopDeps, LoopMonitor } from './loop-monitor.ts';
-import { RoundRobin } from './round-robin.ts';
 import { BUSY_LEASE_MS, type Lease, Seats } from './seats.ts';
+import { Turns } from './turns.ts';
 import type { Grant, NewRequest, Waiting, WaitingRequest, Work } from './work.ts';
+import { RULES } from './work-kinds.ts';
 
 /** The interval of checking every waiting request. */
 const SWEEP_MS = 50;
@@ -22,10 +23,14 @@ const BULK = { seatsMin: 16, creditPerRound: 16, isLongWork: true };
 /** The cost of the bulk work that starts in one step of the tick budget. */
 const BULK_STEP_COST = 64;
 /**
- * Much of a large value's work follows its response: at the last owner, and in checkpoints. Beside other flows it keeps
- * its seats for this multiple of its duration. Otherwise the last owner falls behind, with all messages to it.
+ * Beside other flows, work with an aftermath keeps its seats for up to this multiple of its duration after its response.
+ * Otherwise the last owner falls behind, with all messages to it.
  */
 const AFTERMATH = 2;
+/** A longer round trip lets no more large values overlap from the start. */
+const LINK_MS_MAX = 10;
+/** The share of the memory for bodies from which a flow's queue takes no further large ones. */
+const BACKLOG_SHARE = { alone: 3 / 4, shared: 1 / 4 };
 
 /** Made once: a stack would take a fifth of the time of a rejection, and rejections must be cheap. */
 const OVERLOADED = new StoreError('overloaded', 'this node is overloaded: it cannot serve more requests in time', {
@@ -40,7 +45,7 @@ export interface AdmissionDeps extends LoopDeps {
 
 interface Level {
   readonly seats: Seats;
-  readonly turns: RoundRobin;
+  readonly turns: Turns;
 }
 
 const flowName = ({ kind, bucket }: Demand): string => `${kind} ${bucket}`;
@@ -50,15 +55,15 @@ const flowName = ({ kind, bucket }: Demand): string => `${kind} ${bucket}`;
  *
  * 1. Work takes seats by its cost. Small requests and bulk work have separate {@link Seats}, like the priority levels
  *    of Kubernetes' API Priority and Fairness, so a small request never waits for the end of a scan.
- * 2. Without a free seat, work waits in its {@link Flow}. Flows take turns by cost; one that is alone gets all seats.
- * 3. Only a {@link NewRequest} is rejected, and only because of the queue of its own flow.
+ * 2. Without a free seat, work waits in its {@link Flow}. Flows take {@link Turns}; one that is alone gets all seats.
+ * 3. Only a {@link NewRequest} is rejected, and only because of the queue of its own flow. `RULES` says when.
  */
 export class AdmissionControl {
   /** The number of requests that were rejected because they had waited. */
   rejected = 0;
   private readonly small: Level;
   private readonly bulk: Level;
-  /** Only flows that have recently had to wait, or have read large values. */
+  /** Only flows that have recently had to wait, or whose work has cost more than its demand. */
   private readonly flows = new Map<string, Flow>();
   private readonly loop: LoopMonitor;
   private bulkStepCost = 0;
@@ -69,7 +74,7 @@ export class AdmissionControl {
   constructor(private readonly deps: AdmissionDeps) {
     const levelOf = ({ seatsMin, creditPerRound, isLongWork }: typeof SMALL, seatsMax: number): Level => ({
       seats: new Seats(seatsMin, seatsMax, isLongWork),
-      turns: new RoundRobin(creditPerRound),
+      turns: new Turns(creditPerRound),
     });
     this.loop = new LoopMonitor(deps, (lateness) => this.poll(lateness));
     this.small = levelOf(SMALL, deps.requestsMax);
@@ -82,28 +87,28 @@ export class AdmissionControl {
     return isOverloaded ? Math.floor(this.small.seats.limit) : this.deps.requestsMax;
   }
 
-  mustWait(demand: Demand): boolean {
-    const level = this.levelOf(demand);
-    return this.isHeld || !this.mayStart(level) || level.turns.current() !== undefined;
-  }
-
   /** Undefined if the work must wait. */
   tryAdmit(demand: Demand): Grant | undefined {
-    if (this.mustWait(demand)) return undefined;
-    return this.grant(this.levelOf(demand), demand, this.costOf(demand, this.knownFlow(demand)));
+    const level = this.levelOf(demand);
+    if (this.isHeld || !this.mayStart(level) || !level.turns.isEmpty) return undefined;
+    return this.grant(level, demand, this.costOf(demand, this.knownFlow(demand)));
   }
 
-  /** Starts or rejects the request later. Call it only if it {@link mustWait}. */
+  /** Starts or rejects the request later. Call it only if {@link tryAdmit} has failed. */
   queueRequest(demand: Demand, work: NewRequest): void {
     const placeMs = this.deps.clock.monotonicMs();
-    this.waitingFlow(demand).addRequest({ demand, work, placeMs, sinceMs: this.loop.workedMs });
+    const flow = this.flowOf(demand);
+    flow.addRequest({ demand, work, placeMs, sinceMs: this.loop.workedMs });
+    this.levelOf(demand).turns.add(flow);
   }
 
   /** Starts the work, immediately or later. With its request's time as `placeMs`, it precedes later requests. */
   schedule(demand: Demand, work: Work, placeMs = this.deps.clock.monotonicMs()): void {
     const grant = this.tryAdmit(demand);
-    if (grant !== undefined) work.start(grant);
-    else this.waitingFlow(demand).addBegun({ demand, work, placeMs, sinceMs: this.loop.workedMs });
+    if (grant !== undefined) return work.start(grant);
+    const flow = this.flowOf(demand);
+    flow.addBegun({ demand, work, placeMs, sinceMs: this.loop.workedMs });
+    this.levelOf(demand).turns.add(flow);
   }
 
   /** Runs the task in its turn. */
@@ -117,12 +122,14 @@ export class AdmissionControl {
   }
 
   /**
-   * Rejects a request in advance if those that wait in its flow cost too much. `costMax.shared` applies while other
-   * flows are active. Errors: `overloaded`.
+   * Rejects a request in advance if those that wait in its flow take much of the memory for bodies. `memoryCost`: the
+   * cost of requests that would take all of it. Errors: `overloaded`.
    */
-  checkBacklog(demand: Demand, costMax: Readonly<Record<'alone' | 'shared', number>>): void {
-    if ((this.knownFlow(demand)?.requestsCost ?? 0) <= costMax[this.loop.isShared ? 'shared' : 'alone']) return;
-    this.deps.throttled.note(demand.bucket, demand.kind, 'rejected', 0);
+  checkBacklog(demand: Demand, memoryCost: number): void {
+    const { alone, shared } = BACKLOG_SHARE;
+    const share = alone + this.loop.sharing * (shared - alone);
+    if ((this.knownFlow(demand)?.requestsCost ?? 0) <= share * memoryCost) return;
+    this.report(demand, 'rejected', 0);
     throw this.countRejection();
   }
 
@@ -153,28 +160,30 @@ export class AdmissionControl {
   }
 
   /** @internal For {@link HeldSeats}. */
-  ended(held: HeldSeats, readCost: number): void {
-    const { clock } = this.deps;
-    const { loop } = this;
-    if (held.demand.kind !== 'large-values' || !loop.isShared) this.free(held, readCost);
-    else
-      clock.after(Math.min(BUSY_LEASE_MS, AFTERMATH * (loop.workedMs - held.lease.fromMs)), () =>
-        this.free(held, readCost),
-      );
+  released(held: HeldSeats, measuredCost: number): void {
+    const { sharing, workedMs } = this.loop;
+    const keptMs = RULES[held.demand.kind].hasAftermath ? sharing * AFTERMATH * (workedMs - held.lease.fromMs) : 0;
+    if (keptMs < 1) this.free(held, measuredCost);
+    else this.deps.clock.after(Math.min(BUSY_LEASE_MS, keptMs), () => this.free(held, measuredCost));
   }
 
-  private free({ demand, lease, count }: HeldSeats, readCost: number): void {
+  /** @internal For {@link HeldSeats}. */
+  ended({ demand, lease }: HeldSeats): void {
+    this.knownFlow(demand)?.noteDuration(this.loop.workedMs - lease.fromMs);
+  }
+
+  private free({ demand, lease, count }: HeldSeats, measuredCost: number): void {
     this.levelOf(demand).seats.release(lease, count);
-    (readCost > 0 ? this.flowOf(demand) : this.knownFlow(demand))?.noteRead(readCost);
+    (measuredCost > 0 ? this.flowOf(demand) : this.knownFlow(demand))?.noteCost(measuredCost);
     if (!this.isHeld) this.dispatch();
   }
 
   private levelOf({ kind }: Demand): Level {
-    return kind === 'keys' ? this.small : this.bulk;
+    return this[RULES[kind].level];
   }
 
   private costOf({ cost }: Demand, flow: Flow | undefined): number {
-    return Math.max(cost, flow?.readCost ?? 0);
+    return Math.max(cost, flow?.measuredCost ?? 0);
   }
 
   private knownFlow(demand: Demand): Flow | undefined {
@@ -192,12 +201,6 @@ export class AdmissionControl {
     return flow;
   }
 
-  private waitingFlow(demand: Demand): Flow {
-    const flow = this.flowOf(demand);
-    this.levelOf(demand).turns.add(flow);
-    return flow;
-  }
-
   private mayStart(level: Level): boolean {
     return level.seats.hasFree && (level === this.small || this.bulkStepCost < BULK_STEP_COST);
   }
@@ -207,10 +210,19 @@ export class AdmissionControl {
       if (this.bulkStepCost === 0) void this.deps.tickBudget.nextStep().then(this.beginBulkStep);
       this.bulkStepCost += cost;
     }
-    this.loop.noteWork(demand);
-    // A flow of large reads pays their whole cost in turns, but one of them must not take all seats.
-    const count = level === this.small ? Math.min(cost, SMALL_COST_MAX) : cost;
+    this.loop.noteWork(demand, cost);
+    const count = this.seatsFor(demand, cost);
     return new HeldSeats(this, demand, level.seats.take(count), count);
+  }
+
+  private seatsFor({ kind }: Demand, cost: number): number {
+    const { level, hasAftermath } = RULES[kind];
+    // A flow of large reads pays their whole cost in turns, but one of them must not take all seats.
+    if (level === 'small') return Math.min(cost, SMALL_COST_MAX);
+    if (!hasAftermath) return cost;
+    // Alone, large values overlap more the longer they wait for their link: with 10 ms, three of 1 MB do.
+    const loneShare = 1 / (1 + Math.min(LINK_MS_MAX, this.deps.waits.nearestPeerMs()));
+    return Math.ceil(cost * Math.max(loneShare, this.loop.sharing));
   }
 
   private readonly beginBulkStep = (): void => {
@@ -234,8 +246,8 @@ export class AdmissionControl {
     const { demand, work, sinceMs } = next;
     const cost = this.costOf(demand, flow);
     const waitedMs = this.loop.workedMs - sinceMs;
-    flow.credit -= cost;
-    if (waitedMs >= LONG_WAIT_MS) this.deps.throttled.note(demand.bucket, demand.kind, 'delayed', waitedMs);
+    level.turns.charge(flow, cost);
+    if (waitedMs >= LONG_WAIT_MS) this.report(demand, 'delayed', waitedMs);
     work.start(this.grant(level, demand, cost));
     return true;
   }
@@ -249,8 +261,12 @@ export class AdmissionControl {
   }
 
   private reject({ demand, work, sinceMs }: WaitingRequest, error: StoreError): void {
-    this.deps.throttled.note(demand.bucket, demand.kind, 'rejected', this.loop.workedMs - sinceMs);
+    this.report(demand, 'rejected', this.loop.workedMs - sinceMs);
     work.reject(error);
+  }
+
+  private report({ bucket, kind }: Demand, event: 'delayed' | 'rejected', waitedMs: number): void {
+    this.deps.throttled.note(bucket, RULES[kind].shownAs, event, waitedMs);
   }
 
   private poll(lateness: Lateness): void {
@@ -262,8 +278,8 @@ export class AdmissionControl {
   }
 
   private adapt({ seats, turns }: Level, isLate: boolean): void {
-    const { workedMs, needsShortTicks } = this.loop;
-    seats.poll(workedMs, { isLate, needsShortTicks, isWanted: turns.current() !== undefined });
+    const { workedMs, needForShortTicks } = this.loop;
+    seats.poll(workedMs, { isLate, needsShortTicks: needForShortTicks > 1 / 2, isWanted: !turns.isEmpty });
   }
 
   private rejectOverdue(): void {
@@ -271,7 +287,7 @@ export class AdmissionControl {
     const { workedMs } = this.loop;
     const elapsedMs = workedMs - this.sweptMs;
     this.sweptMs = workedMs;
-    for (const [name, flow] of flows) if (flow.isEmpty && workedMs - flow.usedMs > IDLE_FLOW_MS) flows.delete(name);
+    for (const [name, flow] of flows) if (flow.size === 0 && workedMs - flow.usedMs > IDLE_FLOW_MS) flows.delete(name);
     const all = [...flows.values()];
     const waiting = all.filter(({ requestsCost }) => requestsCost > 0);
     const spared = Math.ceil(SPARED_REQUESTS / waiting.length);
@@ -290,9 +306,14 @@ class HeldSeats implements Grant {
     readonly count: number,
   ) {}
 
-  release(readBytes = 0): void {
+  release(measuredCost = 0): void {
     if (this.isReleased) return;
     this.isReleased = true;
-    this.control.ended(this, costOfBytes(readBytes));
+    this.control.released(this, measuredCost);
+  }
+
+  end(): void {
+    this.control.ended(this);
+    this.release();
   }
 }

@@ -1,15 +1,17 @@
 /** Estimates the cost of work, in seats. One seat stands for the processor time of a request for one small value. */
 
-import type { FlowKind } from '../../admin/throttled-flows.ts';
 import type { ListKeysRequest } from '../../coordinator/api.ts';
 import { keyRange } from '../../core/key-range.ts';
 import { sharedPartitionKey } from '../../core/ring/partition-key.ts';
+import type { WorkKind } from './work-kinds.ts';
 
 /** Work of one bucket and kind forms a *flow*, which has its own queue. */
 export interface Demand {
   readonly bucket: string;
-  readonly kind: FlowKind;
+  readonly kind: WorkKind;
   readonly cost: number;
+  /** The request takes this turn before its size is known, so its work may then belong to another flow. */
+  readonly isPreliminary?: true;
 }
 
 const VALUE_BYTES_PER_SEAT = 16 * 1024;
@@ -21,8 +23,13 @@ export const ITEM_COST = 1 / 4;
 const SCAN_COST = 32;
 /** Work that costs more is bulk work, even if it concerns only one key or partition key. */
 export const SMALL_COST_MAX = 8;
+/** Requests for more keys are bulk work. */
+export const FEW_KEYS_MAX = 32;
+/** About a tenth of a millisecond in the Lua interpreter. */
+const SCRIPT_STEPS_PER_SEAT = 10_000;
 
 export const costOfBytes = (bytes: number): number => Math.floor(bytes / VALUE_BYTES_PER_SEAT);
+export const costOfScript = (steps: number): number => Math.floor(steps / SCRIPT_STEPS_PER_SEAT);
 
 export function keyDemand(bucket: string, sentBytes = 0): Demand {
   const cost = 1 + costOfBytes(sentBytes);
@@ -34,13 +41,23 @@ export function batchDemand(bucket: string, bytes: number): Demand {
   return { bucket, kind: 'batches', cost: 1 + Math.floor(bytes / PARSED_BYTES_PER_SEAT) };
 }
 
-export function itemsDemand(bucket: string, count: number, sentBytes = 0): Demand {
-  return { bucket, kind: 'batches', cost: count * ITEM_COST + costOfBytes(sentBytes) };
+/** Parsing a batch that may turn out to have few keys. Undefined if it is too large for a small request. */
+export function smallBatchDemand(bucket: string, bytes: number): Demand | undefined {
+  if (keyDemand(bucket, bytes).kind !== 'keys') return undefined;
+  return { ...batchDemand(bucket, bytes), kind: 'few-keys', isPreliminary: true };
 }
 
-/** One command that reads or writes `count` keys. */
-export function multiKeyDemand(bucket: string, count: number): Demand {
-  return count > SMALL_COST_MAX ? itemsDemand(bucket, count) : { bucket, kind: 'keys', cost: count };
+/** The start of a Redis command or pipeline. Its keys are admitted one by one afterwards. */
+export function commandsDemand(bucket: string, keys: number): Demand {
+  return { bucket, kind: keys > 1 ? 'few-keys' : 'keys', cost: 1, isPreliminary: true };
+}
+
+/** `count` keys of a batch, command or pipeline that has `total` keys. */
+export function itemsDemand(bucket: string, count: number, total: number, sentBytes = 0): Demand {
+  if (total > FEW_KEYS_MAX) return { bucket, kind: 'batches', cost: count * ITEM_COST + costOfBytes(sentBytes) };
+  const single = keyDemand(bucket, sentBytes);
+  if (total <= 1 || single.kind !== 'keys') return single;
+  return { bucket, kind: 'few-keys', cost: count + costOfBytes(sentBytes) };
 }
 
 export function listingDemand(request: ListKeysRequest): Demand {

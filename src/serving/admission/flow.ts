@@ -1,6 +1,6 @@
-import type { FlowKind } from '../../admin/throttled-flows.ts';
 import { Fifo } from '../../core/fifo.ts';
 import type { Waiting, WaitingRequest } from './work.ts';
+import { longestWaitMs, RULES, type WorkKind } from './work-kinds.ts';
 
 /** How long a request may wait in a long queue: half of the usual timeout of clients. */
 export const QUEUE_TIMEOUT_MS = 1000;
@@ -8,8 +8,8 @@ export const QUEUE_TIMEOUT_MS = 1000;
 export const GIVE_UP_MS = 250;
 /** An overload is over this long after its last sign. */
 const OVERLOAD_MS = 250;
-/** The weight of one response in the moving average. */
-const READ_WEIGHT = 1 / 8;
+/** The weight of one response in the moving averages. */
+const MEAN_WEIGHT = 1 / 8;
 
 /**
  * The queue of one bucket and kind of work. Times are working time.
@@ -21,11 +21,14 @@ const READ_WEIGHT = 1 / 8;
 export class Flow {
   /** What the flow may still start in its turn. Negative after work that cost more than was left. */
   credit = 0;
-  hasTurn = false;
+  isInRound = false;
+  /** The number of its entries in the order of arrivals. */
+  arrivals = 0;
   /** The cost of the waiting requests. */
   requestsCost = 0;
-  /** The mean cost of the values that recent work has read. The size of a response is not known in advance. */
-  private meanReadCost = 0;
+  /** The mean of what recent work has cost. Neither the size of a response nor a script's time is known in advance. */
+  private meanCost = 0;
+  private meanDurationMs: number | undefined;
   private overloadedMs = Number.NEGATIVE_INFINITY;
   /** The cost of the requests that have started in about the last {@link QUEUE_TIMEOUT_MS}. */
   private startedCost = 0;
@@ -33,24 +36,29 @@ export class Flow {
   private readonly begun = new Fifo<Waiting>();
 
   constructor(
-    private readonly kind: FlowKind,
+    private readonly kind: WorkKind,
     public usedMs: number,
   ) {}
 
-  get isEmpty(): boolean {
-    return this.requests.size + this.begun.size === 0;
+  get size(): number {
+    return this.requests.size + this.begun.size;
   }
 
   get requestCount(): number {
     return this.requests.size;
   }
 
-  get readCost(): number {
-    return Math.floor(this.meanReadCost);
+  get measuredCost(): number {
+    return Math.floor(this.meanCost);
   }
 
-  noteRead(cost: number): void {
-    this.meanReadCost += READ_WEIGHT * (cost - this.meanReadCost);
+  noteCost(cost: number): void {
+    this.meanCost += MEAN_WEIGHT * (cost - this.meanCost);
+  }
+
+  noteDuration(ms: number): void {
+    const meanMs = this.meanDurationMs ?? ms;
+    this.meanDurationMs = meanMs + MEAN_WEIGHT * (ms - meanMs);
   }
 
   addRequest(request: WaitingRequest): void {
@@ -85,9 +93,10 @@ export class Flow {
 
   /** Whether the request's own limit is reached, or its client has given up. Half-closing alone does not show that. */
   isTooLate({ work, sinceMs }: WaitingRequest, nowMs: number): boolean {
-    if (nowMs - sinceMs >= work.waitMsMax) return true;
+    if (nowMs - sinceMs >= longestWaitMs(this.kind, work.timeoutMs(), work.defaultTimeoutMs, this.meanDurationMs))
+      return true;
     if (!work.isClientClosed()) return false;
-    const giveUpMs = this.kind === 'keys' ? GIVE_UP_MS : QUEUE_TIMEOUT_MS;
+    const giveUpMs = RULES[this.kind].level === 'small' ? GIVE_UP_MS : QUEUE_TIMEOUT_MS;
     if (work.unseenMs + nowMs - sinceMs >= giveUpMs) this.overloadedMs = nowMs;
     return this.isOverloaded(nowMs);
   }
@@ -95,8 +104,7 @@ export class Flow {
   /** Removes the requests that have waited for too long. The newest `spared` have only their own limit. */
   takeOverdue(nowMs: number, elapsedMs: number, spared: number): readonly WaitingRequest[] {
     this.startedCost *= Math.exp(-elapsedMs / QUEUE_TIMEOUT_MS);
-    // A bulk load is slowed down, not rejected.
-    let surplus = this.kind === 'batches' || this.kind === 'large-values' ? 0 : this.requests.size - spared;
+    let surplus = RULES[this.kind].isShed ? this.requests.size - spared : 0;
     const overdue = this.requests.extract((request) => {
       const waitedMs = nowMs - request.sinceMs;
       if (surplus-- <= 0 || waitedMs < QUEUE_TIMEOUT_MS) return this.isTooLate(request, nowMs);

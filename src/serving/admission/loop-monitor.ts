@@ -1,18 +1,18 @@
 import type { Clock } from '../../contracts/ports.ts';
 import type { TickBudget } from '../../scheduling/tick-budget.ts';
+import { Contention } from './contention.ts';
 import type { Demand } from './demand.ts';
+import { type LevelName, RULES } from './work-kinds.ts';
 
 export const POLL_MS = 10;
 /** A longer interval between two polls does not count in full: the process was paused. */
 const WORK_MS_MAX = 100;
 /**
  * How late the event loop may be. Long ticks are efficient, but a request waits for several of them, so only a flow
- * that is alone may cause them. Among several flows, bulk work gives way first. Large values gain nothing from long
+ * that is alone may cause them. The limit falls with the contention, and bulk work gives way first. Large values gain nothing from long
  * ticks, and a client that arrives later would wait behind all that were admitted, so they give way even if alone.
  */
 const LATE_MS = { alone: 25, small: 5, bulk: 3 };
-/** How long the node counts as shared after work of two flows. */
-const SHARED_MS = 1000;
 /** A loop that is idle for more of its time waits for slow links or disks. Fewer seats would help nobody. */
 const IDLE_SHARE_MAX = { small: 0.5, bulk: 0.8 };
 /** The time constant of the moving average of that share. */
@@ -35,23 +35,23 @@ export interface NodeWaits {
 }
 
 /** Whether the node has more work of each level than it should. */
-export type Lateness = Readonly<Record<'small' | 'bulk', boolean>>;
+export type Lateness = Readonly<Record<LevelName, boolean>>;
 
 /** Measures how late a timer fires. It polls only while it is kept awake, so that an idle node can sleep. */
 export class LoopMonitor {
   /** The working time so far: that of polling, without pauses of the process. */
   workedMs = 0;
-  /** Whether several flows are active, which short ticks would help. */
-  isShared = false;
-  /** True among several flows, and for large values. */
-  needsShortTicks = false;
+  /** How much other flows are active, which short ticks would help: from 0 to 1. */
+  sharing = 0;
+  /** The same, but 1 for large values. */
+  needForShortTicks = 0;
   private isPolling = false;
   private isWanted = false;
   private polledMs = 0;
   private polledIdleMs = 0;
   private idleShare = 0;
-  private latest: Demand | undefined;
-  private sharedUntilMs = Number.NEGATIVE_INFINITY;
+  private latestHasAftermath = false;
+  private readonly contention = new Contention();
 
   constructor(
     private readonly deps: LoopDeps,
@@ -63,11 +63,11 @@ export class LoopMonitor {
     if (!this.isPolling) this.schedulePoll();
   }
 
-  noteWork(demand: Demand): void {
+  noteWork(demand: Demand, cost: number): void {
     this.keepAwake();
-    const { bucket, kind } = this.latest ?? demand;
-    if (bucket !== demand.bucket || kind !== demand.kind) this.sharedUntilMs = this.polledMs + SHARED_MS;
-    this.latest = demand;
+    if (demand.isPreliminary) return;
+    this.contention.note(demand, cost);
+    this.latestHasAftermath = RULES[demand.kind].hasAftermath;
   }
 
   private schedulePoll(): void {
@@ -76,6 +76,10 @@ export class LoopMonitor {
     this.isWanted = false;
     this.polledMs = clock.monotonicMs();
     this.polledIdleMs = waits.idleMs();
+    const hasNearPeer = waits.nearestPeerMs() < FAR_MS;
+    const degree = this.contention.degreeAt(this.polledMs);
+    this.sharing = hasNearPeer ? degree : 0;
+    this.needForShortTicks = hasNearPeer && this.latestHasAftermath ? 1 : this.sharing;
     clock.after(POLL_MS, () => this.poll());
   }
 
@@ -86,11 +90,10 @@ export class LoopMonitor {
     const elapsedMs = Math.min(tookMs, WORK_MS_MAX);
     this.workedMs += elapsedMs;
     this.idleShare += (elapsedMs / IDLE_MEAN_MS) * ((waits.idleMs() - this.polledIdleMs) / tookMs - this.idleShare);
-    const hasNearPeer = waits.nearestPeerMs() < FAR_MS;
-    this.isShared = nowMs < this.sharedUntilMs && hasNearPeer;
-    this.needsShortTicks = this.isShared || (hasNearPeer && this.latest?.kind === 'large-values');
-    const isLate = (level: keyof Lateness): boolean =>
-      tookMs - POLL_MS > LATE_MS[this.needsShortTicks && this.idleShare < IDLE_SHARE_MAX[level] ? level : 'alone'];
+    const isLate = (level: LevelName): boolean => {
+      const need = this.idleShare < IDLE_SHARE_MAX[level] ? this.needForShortTicks : 0;
+      return tookMs - POLL_MS > LATE_MS.alone + need * (LATE_MS[level] - LATE_MS.alone);
+    };
     if (this.isWanted) this.schedulePoll();
     else this.isPolling = false;
     // Scans do not lengthen ticks. If there are too many, they wait for the tick budget instead.

@@ -3,8 +3,10 @@ import type { Demand } from './demand.ts';
 
 /** The seats that one piece of work holds. */
 export interface Grant {
-  /** May be called again. `readBytes`: the size of the values that were read, which predicts its flow's next costs. */
-  release(readBytes?: number): void;
+  /** May be called again. `measuredCost`: that of the values read or the script run, which predicts the flow's next costs. */
+  release(measuredCost?: number): void;
+  /** Releases the seats of a request that has its response. Its duration predicts those of its flow. */
+  end(): void;
 }
 
 /** Work that waits as long as it must, such as an item of a batch. */
@@ -15,7 +17,9 @@ export interface Work {
 
 /** Work of which nothing has begun, so that it can be rejected. */
 export interface NewRequest extends Work {
-  readonly waitMsMax: number;
+  /** The timeout that includes the wait, if there is one by now. */
+  timeoutMs(): number | undefined;
+  readonly defaultTimeoutMs: number;
   /** How long it may have waited before this node read it. */
   readonly unseenMs: number;
   /** Whether the client has closed its side of the connection. It may still be waiting for the response. */

@@ -1,5 +1,6 @@
 import type { VNode } from 'preact';
-import type { FlowKind, ThrottledFlow } from '../../admin/throttled-flows.ts';
+import type { ThrottledFlow } from '../../admin/throttled-flows.ts';
+import type { FlowKind } from '../../contracts/flow-kind.ts';
 import { clock, ms } from '../format.ts';
 import { Section } from '../shared.tsx';
 

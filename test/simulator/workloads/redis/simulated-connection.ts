@@ -1,11 +1,11 @@
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { Registry } from 'prom-client';
-import { HttpContext } from '../../../../src/http/http-context.ts';
 import { configuredLimits } from '../../../../src/http/http-limits.ts';
 import { Connection, type ConnectionDeps } from '../../../../src/redis/connection/connection.ts';
 import { RedisServer } from '../../../../src/redis/server.ts';
 import { TickBudget } from '../../../../src/scheduling/tick-budget.ts';
+import { Service } from '../../../../src/serving/service.ts';
 import { encoded } from '../../../support/redis-server.ts';
 import type { Machine, Serving } from '../../world/machine.ts';
 import type { Group, Words } from './redis-plan.ts';
@@ -18,7 +18,7 @@ function startServer({ id, options }: Machine, serving: Serving): ConnectionDeps
   const { api, ports } = serving;
   const limits = configuredLimits(options.config, Infinity);
   const tickBudget = new TickBudget(ports.clock);
-  const service = new HttpContext({
+  const service = new Service({
     ...ports,
     tickBudget,
     api,

@@ -1,0 +1,37 @@
+import type { Demand } from './demand.ts';
+
+/** The time constant of the moving sums. It is short, since a client that arrives suffers until it is noticed. */
+const MEAN_MS = 250;
+/** With this many seats of other work in that time, which is 12 small requests a second, a flow gives way in full. */
+const FULL_COST = 3;
+
+/**
+ * Measures how much work has recently started beside that of the heaviest flow. As in a majority vote (Boyer and Moore),
+ * the work of other flows cancels that of the leader, so no flow needs a counter.
+ */
+export class Contention {
+  private leader: Demand | undefined;
+  private lead = 0;
+  private cancelled = 0;
+  private decayedMs = 0;
+
+  note(demand: Demand, cost: number): void {
+    const { leader } = this;
+    if (demand.kind === leader?.kind && demand.bucket === leader.bucket) {
+      this.lead += cost;
+      return;
+    }
+    this.cancelled += Math.min(cost, this.lead);
+    if (cost >= this.lead) this.leader = demand;
+    this.lead = Math.abs(this.lead - cost);
+  }
+
+  /** From 0 for a flow that is alone to 1. It is a cube, so that a trickle of requests hardly counts. */
+  degreeAt(nowMs: number): number {
+    const kept = Math.exp((this.decayedMs - nowMs) / MEAN_MS);
+    this.decayedMs = nowMs;
+    this.lead *= kept;
+    this.cancelled *= kept;
+    return Math.min(1, (this.cancelled / FULL_COST) ** 3);
+  }
+}
