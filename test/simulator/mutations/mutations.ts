@@ -1,3 +1,4 @@
+import { ADMISSION_MUTATIONS } from './admission-mutations.ts';
 import { ATTEMPT_MUTATIONS } from './attempt-mutations.ts';
 import { BACKUP_MUTATIONS } from './backup-mutations.ts';
 import { BAD_NODE_MUTATIONS } from './bad-node-mutations.ts';
@@ -62,4 +63,5 @@ export const MUTATIONS: readonly Mutation[] = [
   ...SETTINGS_MUTATIONS,
   ...CHURN_MUTATIONS,
   ...BAD_NODE_MUTATIONS,
+  ...ADMISSION_MUTATIONS,
 ];
