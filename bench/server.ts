@@ -12,7 +12,7 @@ import { createHttpServer } from '../src/http/server.ts';
 import { pinoLogger } from '../src/system/pino-logger.ts';
 import { systemClock } from '../src/system/system-clock.ts';
 import { systemRandom } from '../src/system/system-random.ts';
-import { MemoryStore } from '../src/testing/memory-store.ts';
+import { MemoryNodeApi } from '../src/testing/memory-node-api.ts';
 
 /** Those of an answer to a GET, of their usual length. */
 const HEADERS = [
@@ -26,7 +26,7 @@ const BODY = 'x'.repeat(100);
 
 async function listen(what: string | undefined, port: number): Promise<void> {
   if (what === 'memory') {
-    const api = new MemoryStore();
+    const api = new MemoryNodeApi();
     const ports = { clock: systemClock, random: systemRandom(), logger: pinoLogger(api.node, 'warn') };
     const options = { api, node: api.node, limits: DEFAULT_HTTP_LIMITS, version: 'bench', metrics: new Registry() };
     await createHttpServer({ ...options, ...ports }).listen('127.0.0.1', port);

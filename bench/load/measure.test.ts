@@ -5,7 +5,7 @@ import { createHttpServer } from '../../src/http/server.ts';
 import { pinoLogger } from '../../src/system/pino-logger.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { systemRandom } from '../../src/system/system-random.ts';
-import { MemoryStore } from '../../src/testing/memory-store.ts';
+import { MemoryNodeApi } from '../../src/testing/memory-node-api.ts';
 import { GENERATORS } from '../report/bench-report.ts';
 import { ETCD } from '../stores/etcd.ts';
 import { quorate, quorateAt } from '../stores/quorate.ts';
@@ -24,7 +24,7 @@ const optionsOf = (mix: Mix, address: string): Load => ({ ...setting, mix, addre
 const sampleOf = async (load: Load, seconds = 0.2) => (await measure(load, { seconds })).sample();
 
 describe('a server that answers from memory', () => {
-  const api = new MemoryStore();
+  const api = new MemoryNodeApi();
   let stop = async (): Promise<void> => {};
   let address = '';
 

@@ -17,7 +17,7 @@ import type { RequestHistory } from './request-history.ts';
 import type { SeenAs } from './seen-members.ts';
 import type { SyncView } from './sync-view.ts';
 
-export interface StoreApi {
+export interface NodeApi {
   readonly keys: KeyApi;
   readonly feeds: Pick<ChangeFeeds, 'begin' | 'next'>;
   readonly watch: Pick<KeyWatch, 'follow'>;

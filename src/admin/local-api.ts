@@ -34,8 +34,8 @@ import type {
   EffectiveProperties,
   HintsView,
   KeyPlacement,
+  NodeApi,
   RingView,
-  StoreApi,
 } from './api.ts';
 import { type HealthView, healthOf } from './health/health.ts';
 import { findingsOf, type HealthContext, problemTexts } from './health/problems.ts';
@@ -52,7 +52,7 @@ import { SeenMembers } from './seen-members.ts';
 import { type SyncView, syncView } from './sync-view.ts';
 
 /** The API of this node. Queries about the cluster are served from the node's own view. */
-export class LocalApi implements StoreApi {
+export class LocalApi implements NodeApi {
   readonly changes: LocalChanges;
   readonly requests: RequestHistory;
   readonly slowBulk: SlowBulkRequests;
@@ -68,8 +68,8 @@ export class LocalApi implements StoreApi {
     private readonly membership: Membership,
     private readonly management: Buckets,
     private readonly incoming: () => readonly IncomingTransfer[],
-    readonly feeds: StoreApi['feeds'],
-    readonly watch: StoreApi['watch'],
+    readonly feeds: NodeApi['feeds'],
+    readonly watch: NodeApi['watch'],
     private readonly security?: PeerSecurity,
     program?: ProcessPort,
   ) {

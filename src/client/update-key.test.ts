@@ -3,14 +3,14 @@ import { startHttp, type TestServer } from '../../test/support/http-server.ts';
 import { StoreError } from '../contracts/errors.ts';
 import type { WriteRequest, WriteResult } from '../coordinator/api.ts';
 import { UNLIMITED } from '../core/cluster/bucket-properties.ts';
-import { MemoryStore } from '../testing/memory-store.ts';
+import { MemoryNodeApi } from '../testing/memory-node-api.ts';
 import { QuorateClient } from './quorate-client.ts';
 import { type Content, type ReadResult, withContent } from './results.ts';
 import { updateKey } from './update-key.ts';
 import { UpdateQueues } from './update-queues.ts';
 
 /** Recognises writes by their keys, as the cluster does, and can lose its responses. */
-class ForgetfulStore extends MemoryStore {
+class ForgetfulStore extends MemoryNodeApi {
   lostResponses = 0;
   readonly done = new Map<string, WriteRequest>();
   readonly asked: WriteRequest[] = [];

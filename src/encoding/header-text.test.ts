@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { startHttp } from '../../test/support/http-server.ts';
-import { RecordingStore } from '../../test/support/memory-stores.ts';
+import { RecordingStore } from '../../test/support/memory-node-apis.ts';
 import { QuorateClient } from '../client/quorate-client.ts';
 import { headerBytes, headerText } from './header-text.ts';
 

@@ -8,9 +8,9 @@ import {
   type TestServer,
 } from '../../test/support/http-server.ts';
 import { ManualClock } from '../../test/support/manual-clock.ts';
-import { WaitingStore } from '../../test/support/memory-stores.ts';
+import { WaitingStore } from '../../test/support/memory-node-apis.ts';
 import type { GetRequest, GetResult } from '../coordinator/api.ts';
-import { MemoryStore } from '../testing/memory-store.ts';
+import { MemoryNodeApi } from '../testing/memory-node-api.ts';
 import { outcomeOf } from './request-runner.ts';
 import { createHttpServer, type HttpServer } from './server.ts';
 
@@ -19,7 +19,7 @@ afterEach(async () => {
   await Promise.all(edges.splice(0).map((http) => http.server.close()));
 });
 
-class SlowStore extends MemoryStore {
+class SlowStore extends MemoryNodeApi {
   letGo = (): void => {};
 
   override async get(request: GetRequest): Promise<GetResult> {

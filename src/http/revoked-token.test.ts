@@ -8,12 +8,12 @@ import {
   startHttp,
   type TestServer,
 } from '../../test/support/http-server.ts';
-import { LARGE_BYTES, LargeStore, LateStore, WaitingStore } from '../../test/support/memory-stores.ts';
+import { LARGE_BYTES, LargeStore, LateStore, WaitingStore } from '../../test/support/memory-node-apis.ts';
 import { parseScope } from '../core/access/access-rules.ts';
 import { type ClusterAccess, UNSECURED } from '../core/cluster/access.ts';
 import { newToken } from '../serving/guard.ts';
 import { systemRandom } from '../system/system-random.ts';
-import { MemoryStore } from '../testing/memory-store.ts';
+import { MemoryNodeApi } from '../testing/memory-node-api.ts';
 
 const OPERATOR = 'qt_operator_0123456789012345678901234567890123456789012';
 const SECRET = 'written after the token has ended';
@@ -33,7 +33,7 @@ afterEach(async () => {
   await Promise.all(edges.splice(0).map((http) => http.server.close()));
 });
 
-async function start(store: MemoryStore, more: Parameters<typeof startHttp>[2] = {}): Promise<TestServer> {
+async function start(store: MemoryNodeApi, more: Parameters<typeof startHttp>[2] = {}): Promise<TestServer> {
   const options = { operatorTokens: [OPERATOR], state: () => access };
   const http = await startHttp(store, { progressMs: 500 }, { access: options, ...more });
   edges.push(http);
@@ -79,7 +79,7 @@ describe('an answer that is sent in parts', () => {
       await late;
       yield Buffer.from(SECRET);
     }
-    const http = await start(new MemoryStore(), { backup: () => ({ objects: 2, frames: frames() }) });
+    const http = await start(new MemoryNodeApi(), { backup: () => ({ objects: 2, frames: frames() }) });
     const socket = connectTo(http.port);
     let text = '';
     socket.on('data', (chunk) => {

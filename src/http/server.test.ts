@@ -7,10 +7,10 @@ import {
   type TestServer,
   unstartedServer,
 } from '../../test/support/http-server.ts';
-import { WaitingStore } from '../../test/support/memory-stores.ts';
+import { WaitingStore } from '../../test/support/memory-node-apis.ts';
 import { FatalError, StoreError } from '../contracts/errors.ts';
 import type { GetResult } from '../coordinator/api.ts';
-import { MemoryStore } from '../testing/memory-store.ts';
+import { MemoryNodeApi } from '../testing/memory-node-api.ts';
 
 const edges: TestServer[] = [];
 afterEach(async () => {
@@ -24,7 +24,7 @@ async function start(...options: Parameters<typeof startHttp>): Promise<TestServ
 }
 
 /** A store that fails each read with the given error. */
-class FailingStore extends MemoryStore {
+class FailingStore extends MemoryNodeApi {
   constructor(private readonly error: Error) {
     super();
   }
@@ -166,7 +166,7 @@ describe('an error of the store', () => {
 
 describe('readiness', () => {
   let missing: string | undefined;
-  class StartingStore extends MemoryStore {
+  class StartingStore extends MemoryNodeApi {
     override notReady(): string | undefined {
       return missing;
     }

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import type { Registry } from 'prom-client';
-import type { StoreApi } from '../admin/api.ts';
+import type { NodeApi } from '../admin/api.ts';
 import { StoreError } from '../contracts/errors.ts';
 import type { Clock, Logger, Random } from '../contracts/ports.ts';
 import type { NodeId } from '../core/ids.ts';
@@ -13,7 +13,7 @@ import { type AccessOptions, Guard } from './guard.ts';
 import { SocketBacklog } from './socket-backlog.ts';
 
 export interface ServiceOptions {
-  readonly api: StoreApi;
+  readonly api: NodeApi;
   readonly node: NodeId;
   readonly limits: ServiceLimits;
   readonly clock: Clock;
@@ -33,7 +33,7 @@ export interface ServiceOptions {
 
 /** What the servers of all client protocols share: the store, access control, and the limits of load. */
 export class Service<Options extends ServiceOptions = ServiceOptions> {
-  readonly api: StoreApi;
+  readonly api: NodeApi;
   /** Undefined if the node has no secret: then every client has full access. */
   readonly guard: Guard | undefined;
   readonly budget: BodyBudget;

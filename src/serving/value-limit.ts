@@ -1,9 +1,9 @@
-import type { StoreApi } from '../admin/api.ts';
+import type { NodeApi } from '../admin/api.ts';
 import { StoreError } from '../contracts/errors.ts';
 import type { Service } from './service.ts';
 
 interface Limited {
-  readonly api: Pick<StoreApi, 'bucket' | 'keys'>;
+  readonly api: Pick<NodeApi, 'bucket' | 'keys'>;
   readonly options: Pick<Service['options'], 'limits'>;
 }
 

@@ -6,7 +6,7 @@ import { encodeReply } from '../../src/redis/protocol/reply.ts';
 import { RedisServer } from '../../src/redis/server.ts';
 import { TickBudget } from '../../src/scheduling/tick-budget.ts';
 import { Service } from '../../src/serving/service.ts';
-import { MemoryStore } from '../../src/testing/memory-store.ts';
+import { MemoryNodeApi } from '../../src/testing/memory-node-api.ts';
 import { httpOptions } from './http-server.ts';
 import type { InProcessCluster } from './in-process-cluster.ts';
 
@@ -16,7 +16,7 @@ export type RedisConnection = (...words: readonly string[]) => Promise<string>;
 export function redisDepsOf(cluster: InProcessCluster, id: string): RedisServer['deps'] {
   const { api, redis } = cluster.node(id);
   const { clock } = cluster;
-  const service = new Service({ ...httpOptions(new MemoryStore()), api, clock, tickBudget: new TickBudget(clock) });
+  const service = new Service({ ...httpOptions(new MemoryNodeApi()), api, clock, tickBudget: new TickBudget(clock) });
   return new RedisServer(service, redis).deps;
 }
 

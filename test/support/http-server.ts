@@ -6,7 +6,7 @@ import { DEFAULT_HTTP_LIMITS, type HttpLimits } from '../../src/http/http-limits
 import { createHttpServer, type HttpServer } from '../../src/http/server.ts';
 import { systemClock } from '../../src/system/system-clock.ts';
 import { systemRandom } from '../../src/system/system-random.ts';
-import { MemoryStore } from '../../src/testing/memory-store.ts';
+import { MemoryNodeApi } from '../../src/testing/memory-node-api.ts';
 
 /** A response, byte for byte. */
 export interface TestResponse {
@@ -27,7 +27,7 @@ export interface LogRecord {
 /** A real server on a free loopback port over a store in memory, and what it logged as errors and warnings. */
 export interface TestServer {
   readonly server: HttpServer;
-  readonly store: MemoryStore;
+  readonly store: MemoryNodeApi;
   readonly port: number;
   readonly errors: readonly LogRecord[];
   readonly warnings: readonly LogRecord[];
@@ -40,7 +40,7 @@ export interface TestServer {
 }
 
 export async function startHttp(
-  store = new MemoryStore(),
+  store = new MemoryNodeApi(),
   limits: Partial<HttpLimits> = {},
   more: Partial<HttpOptions> = {},
 ): Promise<TestServer> {
@@ -63,7 +63,7 @@ export async function startHttp(
 }
 
 export function unstartedServer(
-  store: MemoryStore,
+  store: MemoryNodeApi,
   limits: Partial<HttpLimits>,
   errors: LogRecord[],
   warnings: LogRecord[] = [],
@@ -72,7 +72,7 @@ export function unstartedServer(
   return createHttpServer({ ...httpOptions(store, limits), logger: collectingLogger(errors, warnings), ...more });
 }
 
-export function httpOptions(store: MemoryStore, limits: Partial<HttpLimits> = {}): HttpOptions {
+export function httpOptions(store: MemoryNodeApi, limits: Partial<HttpLimits> = {}): HttpOptions {
   return {
     api: store,
     node: store.node,

@@ -7,16 +7,16 @@ import { writePiece } from '../../src/redis/keys/write-piece.ts';
 import { Relay } from '../../src/redis/pubsub/relay.ts';
 import { ScriptExchange } from '../../src/redis/scripts/script-exchange.ts';
 import { RedisServer } from '../../src/redis/server.ts';
-import { MemoryStore } from '../../src/testing/memory-store.ts';
+import { MemoryNodeApi } from '../../src/testing/memory-node-api.ts';
 import { connectTo, httpOptions } from './http-server.ts';
 
 /** Starts a real server for both protocols, with a store in memory. */
 export async function startRedis(
-  store = new MemoryStore(),
+  store = new MemoryNodeApi(),
   limits: Partial<HttpLimits> = {},
   more: Partial<HttpOptions> = {},
   secure?: TlsOptions,
-): Promise<{ readonly server: HttpServer; readonly port: number; readonly store: MemoryStore }> {
+): Promise<{ readonly server: HttpServer; readonly port: number; readonly store: MemoryNodeApi }> {
   const options = { ...httpOptions(store, limits), writePiece, ...more };
   const alone = { ...options, calls: { call() {} }, peers: () => [], isUp: () => false };
   const askNodes = () => Promise.reject(new Error('a store in memory has no peers'));

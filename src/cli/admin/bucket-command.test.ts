@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { quorate } from '../../../test/support/command-line.ts';
 import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
-import { PartitionedStore } from '../../../test/support/memory-stores.ts';
+import { PartitionedStore } from '../../../test/support/memory-node-apis.ts';
 
 let http: TestServer | undefined;
 afterEach(() => http?.server.close());

@@ -6,13 +6,13 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { quorate } from '../../../test/support/command-line.ts';
 import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
 import { QuorateClient } from '../../client/quorate-client.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 
 /** Lets a client write after it has read the first page of a listing. */
-class ChangingStore extends MemoryStore {
+class ChangingStore extends MemoryNodeApi {
   afterPage: (() => Promise<void>) | undefined;
 
-  override async list(...request: Parameters<MemoryStore['list']>): ReturnType<MemoryStore['list']> {
+  override async list(...request: Parameters<MemoryNodeApi['list']>): ReturnType<MemoryNodeApi['list']> {
     const page = await super.list(...request);
     const { afterPage } = this;
     this.afterPage = undefined;

@@ -9,12 +9,12 @@ import { startHttp, type TestServer } from '../../../test/support/http-server.ts
 import { QuorateClient } from '../../client/quorate-client.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import type { GetRequest, GetResult, WriteRequest, WriteResult } from '../../coordinator/api.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 
 /**
  * A store that temporarily refuses some keys: `busy-...` once, and `unsure-...` three times with an unknown outcome.
  */
-class BusyStore extends MemoryStore {
+class BusyStore extends MemoryNodeApi {
   private readonly failures = new Map<string, number>();
   /** The `r` of all reads, and of the writes that read first. */
   readonly readLevels = new Set<GetRequest['r']>();

@@ -6,10 +6,10 @@ import { QuorateClient } from '../../client/quorate-client.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import type { WriteRequest, WriteResult } from '../../coordinator/api.ts';
 import { CONTENT_TYPES } from '../../features/collections/types/json-form.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 
 /** Applies a write once for each idempotency key. For the key `unsure`, it reports that only at the fifth attempt. */
-class UnsureStore extends MemoryStore {
+class UnsureStore extends MemoryNodeApi {
   readonly retries: WriteRequest[] = [];
   private readonly applied = new Map<string | undefined, { readonly result: WriteResult; attempts: number }>();
 

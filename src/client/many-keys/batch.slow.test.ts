@@ -4,14 +4,14 @@ import { startHttp, type TestServer } from '../../../test/support/http-server.ts
 import { StoreError } from '../../contracts/errors.ts';
 import type { GetRequest, GetResult, WriteRequest, WriteResult as Written } from '../../coordinator/api.ts';
 import { packDocument } from '../../encoding/message-pack.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 import { QuorateClient } from '../quorate-client.ts';
 import { type BatchItem, throwIfFailed } from './batch.ts';
 
 const REFUSED = { outcome: 'not_applied', failed: [{ node: 'n2', reason: 'down' }], pending: ['n3'] } as const;
 
 /** Records the requests, and refuses some keys. */
-class FussyStore extends MemoryStore {
+class FussyStore extends MemoryNodeApi {
   readonly log: string[] = [];
   rejections = 0;
 

@@ -1,7 +1,7 @@
 import { Hono } from 'hono';
 import { validator } from 'hono/validator';
 import { z } from 'zod';
-import type { BucketsView, DeletionView, StoreApi } from '../../admin/api.ts';
+import type { BucketsView, DeletionView, NodeApi } from '../../admin/api.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import { isBucket } from '../../core/bucket-name.ts';
 import { CONFLICT_NAMES, canonicalConflict, parseTtl, TTL_FORMS } from '../../core/cluster/bucket-properties.ts';
@@ -60,7 +60,7 @@ export const bucketRoutes = new Hono<Environment>()
     return waitsFor.length === 0 ? c.body(null, 204) : c.json({ deleting: true, waitsFor } satisfies DeletionView, 202);
   });
 
-async function bucketsAfter(api: StoreApi, after: string, timeoutMs: number): Promise<BucketsView> {
+async function bucketsAfter(api: NodeApi, after: string, timeoutMs: number): Promise<BucketsView> {
   const buckets = api.buckets().filter(({ bucket }) => bucket > after);
   const deleting = api.deletingBuckets().filter((bucket) => bucket > after);
   const known = { buckets, ...(deleting.length > 0 && { deleting }) };

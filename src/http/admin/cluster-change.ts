@@ -1,5 +1,5 @@
 import type { Context } from 'hono';
-import type { StoreApi } from '../../admin/api.ts';
+import type { NodeApi } from '../../admin/api.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { Environment } from '../environment.ts';
 
@@ -14,7 +14,7 @@ export function timeLeft({ env: { http, ctx } }: AdminContext, timeoutMs?: numbe
 /** Makes a change of the cluster state within the request's timeout, and responds with 204. */
 export async function agreed(
   c: ChangeContext,
-  change: (api: StoreApi, leftMs: number) => Promise<void>,
+  change: (api: NodeApi, leftMs: number) => Promise<void>,
 ): Promise<Response> {
   await change(c.env.http.api, timeLeft(c, c.req.valid('query').timeout));
   return new Response(null, { status: 204 });
@@ -23,7 +23,7 @@ export async function agreed(
 /** As {@link agreed}, for a change of properties. The response names the members that are not known to have it. */
 export async function confirmed(
   c: ChangeContext,
-  change: (api: StoreApi, leftMs: number) => Promise<readonly NodeId[]>,
+  change: (api: NodeApi, leftMs: number) => Promise<readonly NodeId[]>,
 ): Promise<Response> {
   const unconfirmed = await change(c.env.http.api, timeLeft(c, c.req.valid('query').timeout));
   const headers = unconfirmed.length === 0 ? {} : { 'Quorate-Unconfirmed': unconfirmed.join(', ') };

@@ -5,12 +5,12 @@ import { RequestHistory, type RequestsView } from '../../admin/request-history.t
 import { StoreError } from '../../contracts/errors.ts';
 import type { GetRequest, GetResult } from '../../coordinator/api.ts';
 import { SlowBulkRequests } from '../../coordinator/slow-log.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 
 const JSON_TYPE = 'Content-Type: application/json';
 
 /** The steps of its history end when the test advances the clock. */
-class CountingStore extends MemoryStore {
+class CountingStore extends MemoryNodeApi {
   readonly clock = new ManualClock();
   override readonly requests = new RequestHistory(this.clock);
   override readonly slowBulk = new SlowBulkRequests(this.clock);

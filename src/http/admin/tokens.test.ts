@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startHttp, type TestResponse, type TestServer } from '../../../test/support/http-server.ts';
 import type { NewToken } from '../../admin/api.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 
 const OPERATOR = 'qt_operator_0123456789012345678901234567890123456789012';
-const store = new MemoryStore();
+const store = new MemoryNodeApi();
 let http: TestServer;
 beforeAll(async () => {
   store.access = { isClosed: true, tokens: [] };
@@ -74,7 +74,7 @@ describe('a token', () => {
 });
 
 test('an open cluster lets only administrators make tokens and close it: that would stay', async () => {
-  const open = new MemoryStore();
+  const open = new MemoryNodeApi();
   const access = { operatorTokens: [OPERATOR], state: () => open.access };
   const other = await startHttp(open, {}, { access });
   for (const [method, path] of [

@@ -3,8 +3,8 @@ import { createInterface } from 'node:readline';
 import { afterEach, describe, expect, test } from 'vitest';
 import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { WaitingStore } from '../../../test/support/memory-stores.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { WaitingStore } from '../../../test/support/memory-node-apis.ts';
+import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 
 const edges: TestServer[] = [];
 afterEach(async () => {
@@ -49,7 +49,7 @@ describe('a streamed batch', () => {
   test('is read no faster than the store takes writes, while reads go on', async () => {
     const clock = new ManualClock();
     const writeRate = () => 1000;
-    const { next, send } = await open(new MemoryStore(), {}, { clock, writeRate });
+    const { next, send } = await open(new MemoryNodeApi(), {}, { clock, writeRate });
     const put = { op: 'put', key: 'k', value: 'v'.repeat(70) };
     // The first one uses up the time of the second.
     for (const item of [put, put]) {
@@ -69,7 +69,7 @@ describe('a streamed batch', () => {
   });
 
   test('says in the answer to a line what is wrong with it, and goes on', async () => {
-    const { outgoing, next, send } = await open(new MemoryStore(), { valueBytes: 10 });
+    const { outgoing, next, send } = await open(new MemoryNodeApi(), { valueBytes: 10 });
     const good = { op: 'get', key: 'k' };
     send('{"op":', { op: 'get' }, { op: 'put', key: 'k', value: 'v'.repeat(11) }, 'x'.repeat(17 * 1024 * 1024), good);
     send(`[${'{},'.repeat(600_000)}{}]`);
@@ -102,7 +102,7 @@ describe('a streamed batch', () => {
   });
 
   test('that stops arriving ends with a line that says so, and half a line is not done', async () => {
-    const { http, outgoing, next } = await open(new MemoryStore(), { progressMs: 200 });
+    const { http, outgoing, next } = await open(new MemoryNodeApi(), { progressMs: 200 });
     outgoing.write('{"op":"put","key":"a","value":"v"}\n{"op":"delete","key":"a"}');
     expect(await next()).toMatchObject({ status: 204 });
     expect(await next()).toMatchObject({ status: 408, error: { code: 'request-timeout' } });

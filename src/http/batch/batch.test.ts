@@ -4,7 +4,7 @@ import { httpOptions, startHttp, type TestServer } from '../../../test/support/h
 import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import type { GetRequest, GetResult, WriteRequest, WriteResult } from '../../coordinator/api.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 import { createHttpServer } from '../server.ts';
 
 const edges: TestServer[] = [];
@@ -101,7 +101,7 @@ describe('a batch', () => {
   });
 
   test('with returnvalue answers writes like reads, as far as the values fit', async () => {
-    const http = await start(new MemoryStore(), { bodyBytes: 7000 });
+    const http = await start(new MemoryNodeApi(), { bodyBytes: 7000 });
     const value = 'v'.repeat(2000);
     const put = (key: string) => ({ op: 'put', key, value });
     const responses = await batch(http, [put('a'), { op: 'delete', key: 'a' }, put('b')], '?returnvalue=true');
@@ -173,7 +173,7 @@ describe('a batch', () => {
   });
 
   test('answers values as far as they fit', async () => {
-    const http = await start(new MemoryStore(), { bodyBytes: 5000 });
+    const http = await start(new MemoryNodeApi(), { bodyBytes: 5000 });
     await batch(http, [{ op: 'put', key: 'k', value: 'v'.repeat(2000) }]);
     const responses = await batch(
       http,
@@ -216,7 +216,7 @@ describe('a batch that makes no sense is refused before anything is done:', () =
     ['items.1.expires', { ...GOOD, expires: 'never', ttl: '1s' }],
     ['items.1.ttl', { op: 'delete', key: 'k', ttl: '1s' }],
   ])('%s of %j', async (field, item, code = 'bad-body') => {
-    const http = await start(new MemoryStore(), { valueBytes: 100 });
+    const http = await start(new MemoryNodeApi(), { valueBytes: 100 });
     const body = JSON.stringify({ items: [GOOD, item] });
     const response = await http.request('POST', '/v1/batch/b', [JSON_TYPE], body);
     expect(response.json()).toMatchObject({ status: 400, code, field, detail: expect.stringContaining(field) });
@@ -256,7 +256,7 @@ describe('a batch that makes no sense is refused before anything is done:', () =
 });
 
 /** Responds in a later event-loop tick, and logs the requests. */
-class LateStore extends MemoryStore {
+class LateStore extends MemoryNodeApi {
   readonly log: string[] = [];
   most = 0;
   private underWay = 0;
@@ -280,7 +280,7 @@ class LateStore extends MemoryStore {
 }
 
 /** Takes 1.5 s for each write. */
-class SlowStore extends MemoryStore {
+class SlowStore extends MemoryNodeApi {
   constructor(private readonly clock: ManualClock) {
     super();
   }
@@ -292,7 +292,7 @@ class SlowStore extends MemoryStore {
   }
 }
 
-class FailingStore extends MemoryStore {
+class FailingStore extends MemoryNodeApi {
   override async get(request: GetRequest): Promise<GetResult> {
     if (request.key === 'fails') throw new StoreError('quorum-impossible', 'nobody');
     return super.get(request);

@@ -9,7 +9,7 @@ import {
   type TestServer,
 } from '../../../test/support/http-server.ts';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 import { type ThrottleWait, WriteThrottle } from './write-throttle.ts';
 
 let clock: ManualClock;
@@ -76,7 +76,7 @@ describe('while the disk is behind', () => {
       isWaiting = true;
       return bytesPerS;
     };
-    edge = await startHttp(new MemoryStore(), {}, { clock, writeRate });
+    edge = await startHttp(new MemoryNodeApi(), {}, { clock, writeRate });
   });
   afterEach(() => edge.server.close());
 

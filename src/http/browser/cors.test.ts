@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startHttp, type TestResponse, type TestServer } from '../../../test/support/http-server.ts';
-import { WaitingStore } from '../../../test/support/memory-stores.ts';
+import { WaitingStore } from '../../../test/support/memory-node-apis.ts';
 
 const APP = 'https://app.example';
 let http: TestServer;

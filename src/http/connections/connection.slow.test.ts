@@ -12,7 +12,7 @@ import {
 import type { GetRequest, GetResult, SiblingView, WriteRequest, WriteResult } from '../../coordinator/api.ts';
 import { actorOf } from '../../core/causality/dot.ts';
 import { logIndex, memberNumber } from '../../core/ids.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 import type { HttpLimits } from '../http-limits.ts';
 
 const MIB = 1024 * 1024;
@@ -29,7 +29,7 @@ afterEach(async () => {
  * The value of each key has as many bytes as the key says: slices of one buffer, so that responses need no memory of
  * their own.
  */
-class SizedStore extends MemoryStore {
+class SizedStore extends MemoryNodeApi {
   gets = 0;
   /** Reads wait for this promise. */
   held: Promise<void> = Promise.resolve();

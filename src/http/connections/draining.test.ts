@@ -10,9 +10,9 @@ import {
   type TestResponse,
   type TestServer,
 } from '../../../test/support/http-server.ts';
-import { LargeStore, LateStore, WaitingStore } from '../../../test/support/memory-stores.ts';
+import { LargeStore, LateStore, WaitingStore } from '../../../test/support/memory-node-apis.ts';
 import type { GetRequest, GetResult } from '../../coordinator/api.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 import type { HttpLimits } from '../http-limits.ts';
 
 /** Longer than any test runs: what ends earlier did not wait for this timeout. */
@@ -24,7 +24,10 @@ afterEach(async () => {
   await Promise.all(edges.splice(0).map((http) => http.server.close()));
 });
 
-async function start(store: MemoryStore = new MemoryStore(), limits: Partial<HttpLimits> = {}): Promise<TestServer> {
+async function start(
+  store: MemoryNodeApi = new MemoryNodeApi(),
+  limits: Partial<HttpLimits> = {},
+): Promise<TestServer> {
   const http = await startHttp(store, limits);
   edges.push(http);
   return http;
@@ -130,7 +133,7 @@ describe('a node that has stopped taking connections', () => {
 
   test('sends an answer to its end, however slowly it is read', async () => {
     const value = Buffer.alloc(32 * MIB, 'v');
-    class LargeStore extends MemoryStore {
+    class LargeStore extends MemoryNodeApi {
       override async get(request: GetRequest): Promise<GetResult> {
         const result = await super.get(request);
         return { ...result, siblings: result.siblings.map((sibling) => ({ ...sibling, value })) };

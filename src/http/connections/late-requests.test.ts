@@ -10,7 +10,7 @@ import {
   type TestResponse,
 } from '../../../test/support/http-server.ts';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { WaitingStore } from '../../../test/support/memory-stores.ts';
+import { WaitingStore } from '../../../test/support/memory-node-apis.ts';
 import { PauseDetector } from '../../membership/failure-detection/heartbeats.ts';
 import { DEFAULT_HTTP_LIMITS } from '../http-limits.ts';
 import { createHttpServer, type HttpServer } from '../server.ts';

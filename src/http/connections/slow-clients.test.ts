@@ -9,8 +9,8 @@ import {
   type TestResponse,
   type TestServer,
 } from '../../../test/support/http-server.ts';
-import { WaitingStore } from '../../../test/support/memory-stores.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { WaitingStore } from '../../../test/support/memory-node-apis.ts';
+import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 import type { HttpLimits } from '../http-limits.ts';
 
 const MIB = 1024 * 1024;
@@ -20,7 +20,10 @@ afterEach(async () => {
   await Promise.all(edges.splice(0).map((http) => http.server.close()));
 });
 
-async function start(limits: Partial<HttpLimits> = {}, store: MemoryStore = new MemoryStore()): Promise<TestServer> {
+async function start(
+  limits: Partial<HttpLimits> = {},
+  store: MemoryNodeApi = new MemoryNodeApi(),
+): Promise<TestServer> {
   const http = await startHttp(store, limits);
   edges.push(http);
   return http;

@@ -2,7 +2,7 @@
 import type { Socket } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
 import { connectTo, requestBytes, startHttp, type TestServer } from '../../../test/support/http-server.ts';
-import { LARGE_BYTES, LargeStore } from '../../../test/support/memory-stores.ts';
+import { LARGE_BYTES, LargeStore } from '../../../test/support/memory-node-apis.ts';
 
 const LIMIT = 3 * LARGE_BYTES;
 

@@ -3,10 +3,10 @@ import { createServer, type Socket } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
 import { afterEach, describe, expect, it } from 'vitest';
 import { connectTo, httpOptions, readResponses, requestBytes } from '../../../test/support/http-server.ts';
-import { LARGE_BYTES, LargeStore, WaitingStore } from '../../../test/support/memory-stores.ts';
+import { LARGE_BYTES, LargeStore, WaitingStore } from '../../../test/support/memory-node-apis.ts';
 import { SocketBacklog } from '../../serving/socket-backlog.ts';
 import { type Certificate, certificateAuthority } from '../../system/certificate-authority.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 import { createHttpServer, type HttpServer } from '../server.ts';
 import { TlsPort } from './tls-port.ts';
 
@@ -24,7 +24,7 @@ afterEach(async () => {
 /** A node with one value, `x` under `b/k`. */
 async function start(isClosed = false): Promise<{ readonly server: HttpServer; readonly port: number }> {
   const secure = { certificate: async () => first, rejectsPlain: () => isClosed };
-  const server = createHttpServer(httpOptions(new MemoryStore()), secure);
+  const server = createHttpServer(httpOptions(new MemoryNodeApi()), secure);
   const { port } = await server.listen('127.0.0.1', 0);
   stops.push(() => server.close());
   await readResponses(secured(port), requestBytes('PUT', '/v1/kv/b/k', [], 'x'));
@@ -130,7 +130,7 @@ describe('a port with a certificate', () => {
     let certificate = first;
     const secure = { certificate: async () => certificate, rejectsPlain: () => false };
     const echo = (socket: Socket): void => void socket.pipe(socket);
-    const { limits, logger } = httpOptions(new MemoryStore());
+    const { limits, logger } = httpOptions(new MemoryNodeApi());
     const port = new TlsPort(secure, limits, logger, new SocketBacklog(undefined), echo);
     const listener = createServer((socket) => port.take(socket));
     await port.reloadCertificate();

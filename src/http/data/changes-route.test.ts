@@ -4,7 +4,7 @@ import { connectTo, readUntil, requestBytes, startHttp, type TestServer } from '
 import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import type { FeedRequest, FeedStep } from '../../features/feeds/change-feed.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 
 const edges: TestServer[] = [];
 afterEach(async () => {
@@ -16,7 +16,7 @@ const STEP: FeedStep = { events: [], positions: [], cursor: 'c1' };
 /** A node whose feeds begin with `begin`. */
 async function start(begin: (request: FeedRequest) => FeedStep): Promise<TestServer> {
   const feeds = { begin, next: () => new Promise<never>(() => {}) };
-  const http = await startHttp(Object.assign(new MemoryStore(), { feeds }));
+  const http = await startHttp(Object.assign(new MemoryNodeApi(), { feeds }));
   edges.push(http);
   return http;
 }
@@ -102,7 +102,7 @@ it('a snapshot leaves the event loop to others after each step, even if no step 
     });
     return snapshot;
   };
-  const http = await startHttp(Object.assign(new MemoryStore(), { feeds: { begin: () => snapshot, next } }));
+  const http = await startHttp(Object.assign(new MemoryNodeApi(), { feeds: { begin: () => snapshot, next } }));
   edges.push(http);
   connectTo(http.port).write(requestBytes('GET', '/v1/changes/b?since=beginning'));
   await expect.poll(() => blocked.length).toBe(steps);
@@ -138,7 +138,7 @@ it('a snapshot whose owners are unreadable holds no seats until it tries again',
     copies++;
     return Promise.reject(new StoreError('quorum-impossible', 'no owner'));
   };
-  const store = Object.assign(new MemoryStore(), { feeds: { begin, next } });
+  const store = Object.assign(new MemoryNodeApi(), { feeds: { begin, next } });
   const http = await startHttp(store, {}, { clock: new ManualClock() });
   edges.push(http);
   for (let i = 0; i < 2; i++) connectTo(http.port).write(requestBytes('GET', '/v1/changes/b?since=beginning'));
@@ -153,7 +153,7 @@ it('a reader that has left before its turn to get all keys takes no time of othe
     copies++;
     return new Promise(() => {});
   };
-  const http = await startHttp(Object.assign(new MemoryStore(), { feeds: { begin, next } }), {}, { clock });
+  const http = await startHttp(Object.assign(new MemoryNodeApi(), { feeds: { begin, next } }), {}, { clock });
   edges.push(http);
   const read = async (): Promise<Socket> => {
     const socket = connectTo(http.port);

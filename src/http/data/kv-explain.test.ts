@@ -4,7 +4,7 @@ import { StoreError } from '../../contracts/errors.ts';
 import type { GetRequest, GetResult, WriteRequest, WriteResult } from '../../coordinator/api.ts';
 import type { ReadExplanation, WriteExplanation } from '../../coordinator/explanation.ts';
 import { epoch, nodeId } from '../../core/ids.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 
 const READ: ReadExplanation = {
   ...{ kind: 'read', coordinator: nodeId('n1'), epoch: epoch(1), required: 1 },
@@ -20,7 +20,7 @@ const WRITE: WriteExplanation = {
 };
 
 /** Explains requests that ask for it, and fails for the key `failing`. */
-class ExplainingStore extends MemoryStore {
+class ExplainingStore extends MemoryNodeApi {
   override async get(request: GetRequest): Promise<GetResult> {
     if (request.key === 'failing') throw new StoreError('deadline-exceeded', 'late', { explain: READ });
     const result = await super.get(request);

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startHttp, type TestResponse, type TestServer } from '../../../test/support/http-server.ts';
 import type { GetRequest, GetResult } from '../../coordinator/api.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 
 let http: TestServer;
 beforeAll(async () => {
@@ -46,7 +46,7 @@ describe('a value', () => {
   });
 
   test('is never said to be younger than its answer, though the node that took it has a clock that is ahead', async () => {
-    class AheadStore extends MemoryStore {
+    class AheadStore extends MemoryNodeApi {
       override async get(request: GetRequest): Promise<GetResult> {
         const result = await super.get(request);
         return { ...result, siblings: result.siblings.map((one) => ({ ...one, timestampMs: Date.now() + 60_000 })) };

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
-import { RecordingStore } from '../../../test/support/memory-stores.ts';
+import { RecordingStore } from '../../../test/support/memory-node-apis.ts';
 
 const store = new RecordingStore();
 let http: TestServer;

@@ -2,10 +2,10 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import type { ListKeysRequest, ListKeysResult } from '../../coordinator/api.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 
 /** Records the requests, and serves no more than `pages` listings. */
-class ListedStore extends MemoryStore {
+class ListedStore extends MemoryNodeApi {
   query: ListKeysRequest[] = [];
   pages = Number.POSITIVE_INFINITY;
 

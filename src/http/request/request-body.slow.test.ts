@@ -10,10 +10,10 @@ import {
   type TestServer,
 } from '../../../test/support/http-server.ts';
 import type { WriteRequest, WriteResult } from '../../coordinator/api.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 import { parseJson } from './request-body.ts';
 
-class CountingStore extends MemoryStore {
+class CountingStore extends MemoryNodeApi {
   writes = 0;
 
   override write(request: WriteRequest): Promise<WriteResult> {

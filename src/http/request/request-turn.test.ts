@@ -12,14 +12,14 @@ import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { costOfBytes } from '../../serving/admission/demand.ts';
 import { Flow } from '../../serving/admission/flow.ts';
 import { BUSY_LEASE_MS } from '../../serving/admission/seats.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 import type { HttpLimits } from '../http-limits.ts';
 
 const LARGE = 'v'.repeat(400_000);
 
 /** A server whose time stands still, and whose bulk seats are taken by a listing that hangs. */
 async function startBusy(limits: Partial<HttpLimits> = {}) {
-  const store = Object.assign(new MemoryStore(), { list: () => new Promise<never>(() => {}) });
+  const store = Object.assign(new MemoryNodeApi(), { list: () => new Promise<never>(() => {}) });
   const clock = new ManualClock();
   const http = await startHttp(store, limits, { clock });
   onTestFinished(() => http.server.close());

@@ -1,13 +1,13 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
 import type { GetRequest, GetResult, WriteRequest, WriteResult } from '../../coordinator/api.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 
 const TRACE = '0af7651916cd43dd8448eb211c80319c';
 const VALID = `00-${TRACE}-b7ad6b7169203331-01`;
 
 /** Records the trace of the last request. */
-class TracedStore extends MemoryStore {
+class TracedStore extends MemoryNodeApi {
   traceparent: string | undefined;
 
   override get(request: GetRequest): Promise<GetResult> {

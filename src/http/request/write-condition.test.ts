@@ -3,12 +3,12 @@ import { httpOptions } from '../../../test/support/http-server.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import { parseDot } from '../../core/causality/dot.ts';
 import type { Condition } from '../../core/condition.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 import { HttpContext } from '../http-context.ts';
 import { noHeaders } from './request-headers.ts';
 import { writeCondition } from './write-condition.ts';
 
-const store = new MemoryStore();
+const store = new MemoryNodeApi();
 const http = new HttpContext(httpOptions(store));
 beforeAll(() => store.putBucket('locks', { conflict: 'refuse' }));
 

@@ -2,7 +2,6 @@ import { NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts'
 import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
 import { Recovery } from '../../recovery/recovery.ts';
-import { admission } from '../../replica/admission.ts';
 import { LwwProof } from '../../replica/expiry/lww-proof.ts';
 import { Fallback } from '../../replica/hints/fallback.ts';
 import { hintHandler, KEEP_HINT, READ_HINT, readHintHandler } from '../../replica/hints/hint-messages.ts';
@@ -14,6 +13,7 @@ import { READ_KEY, readHandler } from '../../replica/messages/read.ts';
 import { REPLICATE, replicateHandler, writeIngester } from '../../replica/messages/replicate.ts';
 import { siblingHash } from '../../replica/partition/content-hash.ts';
 import type { ReplicaObserver } from '../../replica/partition/partition-replica.ts';
+import { admission } from '../../replica/preconditions.ts';
 import { Replicas } from '../../replica/replicas.ts';
 import { NewVersions, type NewVersionsDeps } from '../../replica/writes/new-versions.ts';
 import type { Calls } from '../../rpc/calls.ts';

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { encoded, startRedis, TestClient } from '../../../test/support/redis-server.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import type { GetRequest, GetResult } from '../../coordinator/api.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 
 let redis: Awaited<ReturnType<typeof startRedis>>;
 let client: TestClient;
@@ -156,7 +156,7 @@ it('a node that stops closes the connections of those that wait', async () => {
 });
 
 /** A store whose reads fail while `isFaulty` is set. */
-class FaultyStore extends MemoryStore {
+class FaultyStore extends MemoryNodeApi {
   readonly failure = new StoreError('quorum-impossible', 'too few owners can be reached');
   isFaulty = false;
   failures = 0;
@@ -169,7 +169,7 @@ class FaultyStore extends MemoryStore {
 }
 
 /** A store that is slow to read the key `slow`. */
-class UnevenStore extends MemoryStore {
+class UnevenStore extends MemoryNodeApi {
   override async get(request: GetRequest): Promise<GetResult> {
     for (let turn = 0; request.key === 'slow' && turn < 20; turn++) await new Promise(setImmediate);
     return super.get(request);

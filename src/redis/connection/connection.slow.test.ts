@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { connectTo, readResponses, requestBytes } from '../../../test/support/http-server.ts';
 import { encoded, startRedis, TestClient } from '../../../test/support/redis-server.ts';
 import { StoreError } from '../../contracts/errors.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 
 let redis: Awaited<ReturnType<typeof startRedis>>;
 let client: TestClient;
@@ -358,8 +358,8 @@ it('QUIT ends the connection after the answers', async () => {
 
 it('finishes what was read when the node stops', async () => {
   let finishRead: (() => void) | undefined;
-  class SlowStore extends MemoryStore {
-    override async get(...request: Parameters<MemoryStore['get']>): ReturnType<MemoryStore['get']> {
+  class SlowStore extends MemoryNodeApi {
+    override async get(...request: Parameters<MemoryNodeApi['get']>): ReturnType<MemoryNodeApi['get']> {
       await new Promise<void>((resolve) => {
         finishRead = resolve;
       });
@@ -385,7 +385,7 @@ it('answers what it has read if the client only closes its sending side', async 
 });
 
 it('says that the node is not ready yet, and goes on', async () => {
-  class NewStore extends MemoryStore {
+  class NewStore extends MemoryNodeApi {
     override consistency(): never {
       throw new StoreError('not-ready', 'this node does not know its cluster yet');
     }

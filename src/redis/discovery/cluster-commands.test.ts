@@ -2,10 +2,10 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { startRedis, TestClient } from '../../../test/support/redis-server.ts';
 import type { ClientNode } from '../../admin/api.ts';
 import { nodeId } from '../../core/ids.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 
 /** Three nodes: this is the first, and the last is unreachable. */
-class ClusterStore extends MemoryStore {
+class ClusterStore extends MemoryNodeApi {
   override clientNodes(): readonly ClientNode[] {
     return [1, 2, 3].map((number) => {
       const id = nodeId(`n${number}`);

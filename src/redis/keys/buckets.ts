@@ -1,4 +1,4 @@
-import type { StoreApi } from '../../admin/api.ts';
+import type { NodeApi } from '../../admin/api.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import { type Clock, sleep } from '../../contracts/ports.ts';
 import type { BucketProperties } from '../../core/cluster/bucket-properties.ts';
@@ -23,7 +23,7 @@ export class Buckets {
   private readonly rejected = new Map<string, { readonly error: StoreError; readonly atMs: number }>();
 
   constructor(
-    private readonly api: Pick<StoreApi, 'buckets' | 'consistency' | 'putBucket' | 'keys' | 'whyNoCoordinator'>,
+    private readonly api: Pick<NodeApi, 'buckets' | 'consistency' | 'putBucket' | 'keys' | 'whyNoCoordinator'>,
     private readonly clock: Clock,
   ) {}
 

@@ -1,17 +1,17 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { startRedis, TestClient } from '../../../test/support/redis-server.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 
 /** Records which operations are in flight concurrently. None completes before the next event-loop tick. */
-class WatchedStore extends MemoryStore {
+class WatchedStore extends MemoryNodeApi {
   readonly together: string[] = [];
   private underWay: string[] = [];
 
-  override async get(...[request]: Parameters<MemoryStore['get']>): ReturnType<MemoryStore['get']> {
+  override async get(...[request]: Parameters<MemoryNodeApi['get']>): ReturnType<MemoryNodeApi['get']> {
     return this.take(`get ${request.key}`, () => super.get(request));
   }
 
-  override writeAll(requests: Parameters<MemoryStore['writeAll']>[0]): ReturnType<MemoryStore['writeAll']> {
+  override writeAll(requests: Parameters<MemoryNodeApi['writeAll']>[0]): ReturnType<MemoryNodeApi['writeAll']> {
     return requests.map((request) => this.take(`write ${request.key}`, () => this.write(request)));
   }
 

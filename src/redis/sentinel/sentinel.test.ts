@@ -7,10 +7,10 @@ import type { ClusterAccess } from '../../core/cluster/access.ts';
 import { nodeId } from '../../core/ids.ts';
 import { newToken } from '../../serving/guard.ts';
 import { systemRandom } from '../../system/system-random.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 
 /** Three nodes: this is the first, and the last has run longest. */
-class ClusterStore extends MemoryStore {
+class ClusterStore extends MemoryNodeApi {
   readonly away = new Set<number>();
 
   override clientNodes(): readonly ClientNode[] {

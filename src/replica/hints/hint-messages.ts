@@ -6,7 +6,6 @@ import { type HintedWrites, readHinted, writeHinted } from '../../core/causality
 import { memberNumber } from '../../core/ids.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
 import { defineMethod } from '../../rpc/method.ts';
-import type { Admit } from '../admission.ts';
 import { readReadRequest } from '../messages/read.ts';
 import {
   ACK,
@@ -15,6 +14,7 @@ import {
   readReplicateRequest,
   writeReplicateRequest,
 } from '../messages/replicate.ts';
+import type { Admit } from '../preconditions.ts';
 import type { HintRequest } from '../writes/replicated-write.ts';
 import type { Fallback, FallbackDeps } from './fallback.ts';
 

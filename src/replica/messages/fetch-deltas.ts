@@ -3,7 +3,7 @@ import { type DotSet, readDotSet, writeDotSet } from '../../core/causality/dot-s
 import { type HintedWrites, readHinted, writeHinted } from '../../core/causality/hinted-writes.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
 import { defineMethod } from '../../rpc/method.ts';
-import type { Admit } from '../admission.ts';
+import type { Admit } from '../preconditions.ts';
 import type { Replicas } from '../replicas.ts';
 import { type KeyAddress, readAddress, writeAddress } from './key-address.ts';
 

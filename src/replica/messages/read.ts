@@ -9,7 +9,7 @@ import type { Partition } from '../../core/ids.ts';
 import type { ServingState } from '../../membership/serving-state.ts';
 import type { IncomingRequest, RequestHandler } from '../../rpc/incoming.ts';
 import { defineMethod } from '../../rpc/method.ts';
-import type { Admit } from '../admission.ts';
+import type { Admit } from '../preconditions.ts';
 import type { ReadSnapshot, Replicas } from '../replicas.ts';
 import { type KeyAddress, readAddress, writeAddress } from './key-address.ts';
 

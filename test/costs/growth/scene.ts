@@ -1,4 +1,4 @@
-import type { StoreApi } from '../../../src/admin/api.ts';
+import type { NodeApi } from '../../../src/admin/api.ts';
 import type { WriteRequest, WriteResult } from '../../../src/coordinator/api.ts';
 import { isSubset } from '../../../src/core/causality/dot-set.ts';
 import { type NodeId, nodeId } from '../../../src/core/ids.ts';
@@ -44,7 +44,7 @@ export class Scene {
   repair: keyof typeof REPAIR_METHODS = 'anti-entropy';
   readonly problems = new Set<string>();
 
-  api(turn: number): StoreApi {
+  api(turn: number): NodeApi {
     return this.cluster.node(this.coordinators[turn % this.coordinators.length]).api;
   }
 

@@ -5,7 +5,7 @@ import { Buckets } from '../../../src/redis/keys/buckets.ts';
 import { updateOf } from '../../../src/redis/keys/update.ts';
 import { KeyAccess } from '../../../src/redis/procedures/procedure.ts';
 import { encodeReply } from '../../../src/redis/protocol/reply.ts';
-import { MemoryStore } from '../../../src/testing/memory-store.ts';
+import { MemoryNodeApi } from '../../../src/testing/memory-node-api.ts';
 import { httpOptions } from '../../support/http-server.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isReply } from '../../support/messages.ts';
@@ -33,7 +33,7 @@ async function run(line: string, id: string = 'n1'): Promise<string> {
     await api.keys.write({ bucket: 'redis', key, change, ...terms });
     return '';
   }
-  const service = { api, options: { ...httpOptions(new MemoryStore()), clock: cluster.clock } };
+  const service = { api, options: { ...httpOptions(new MemoryNodeApi()), clock: cluster.clock } };
   const target = { bucket: 'redis', version: 2, isReadOnly: false, waitedMs: 0 } as const;
   const targets = new Map([...procedure.reads, ...procedure.writes].map((key) => [key, { ...target, key }]));
   const access = new KeyAccess({ service, buckets: new Buckets(api, cluster.clock), written: () => {} }, targets);

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { MemoryStore } from '../../../src/testing/memory-store.ts';
+import { MemoryNodeApi } from '../../../src/testing/memory-node-api.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { startRedis, TestClient } from '../../support/redis-server.ts';
 import { get } from '../../support/requests.ts';
@@ -17,7 +17,7 @@ function clusterWithClients() {
       await cluster.settle(cluster.node('n1').api.putBucket(bucket, { conflict: 'refuse' }, 2000));
     await cluster.pass(50);
     for (const id of cluster.ids) {
-      const redis = await startRedis(new MemoryStore(), {}, { api: cluster.node(id).api, clock: cluster.clock });
+      const redis = await startRedis(new MemoryNodeApi(), {}, { api: cluster.node(id).api, clock: cluster.clock });
       servers.push(redis);
       clients.set(id, new TestClient(redis.port));
     }

@@ -12,9 +12,9 @@ import { pageKeyOf } from '../../../core/pages/page-keys.ts';
 import { pendingChange } from '../../../core/reduction/reconcile.ts';
 import { contentBytes } from '../../../core/versions/sibling-stats.ts';
 import { decodeVersion, encodeVersion, NO_CONTENT } from '../../../core/versions/version.ts';
-import { checkBackpressure } from '../../../replica/admission.ts';
 import { checkNotDeleted } from '../../../replica/deleted-buckets.ts';
 import type { KeyAddress } from '../../../replica/messages/key-address.ts';
+import { checkBackpressure } from '../../../replica/preconditions.ts';
 import { isGrowth } from '../../../replica/writes/capacity-guard.ts';
 import { type Ballot, readBallot, writeBallot } from '../../linearizable/paxos/ballot.ts';
 

@@ -11,11 +11,11 @@ import { acceptedIn } from '../../../core/reduction/linearizable.ts';
 import { pendingChange } from '../../../core/reduction/reconcile.ts';
 import type { MembershipView } from '../../../membership/membership-view.ts';
 import type { ServingState } from '../../../membership/serving-state.ts';
-import { type Admit, checkBackpressure } from '../../../replica/admission.ts';
 import { checkNotDeleted } from '../../../replica/deleted-buckets.ts';
 import type { HybridClock } from '../../../replica/hybrid-clock.ts';
 import type { KeyAddress } from '../../../replica/messages/key-address.ts';
 import type { PartitionReplica } from '../../../replica/partition/partition-replica.ts';
+import { type Admit, checkBackpressure } from '../../../replica/preconditions.ts';
 import type { Replicas } from '../../../replica/replicas.ts';
 import {
   type AcceptorState,

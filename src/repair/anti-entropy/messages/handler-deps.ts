@@ -2,7 +2,7 @@ import type { Clock } from '../../../contracts/ports.ts';
 import type { DotSet } from '../../../core/causality/dot-set.ts';
 import type { Retirement } from '../../../core/causality/retirement.ts';
 import type { NodeId } from '../../../core/ids.ts';
-import type { Admit } from '../../../replica/admission.ts';
+import type { Admit } from '../../../replica/preconditions.ts';
 import type { Calls } from '../../../rpc/calls.ts';
 import type { RepairDeps } from '../../repair-deps.ts';
 import type { ContentChecks } from '../content-checks.ts';

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { StoreApi } from '../../../../src/admin/api.ts';
+import type { NodeApi } from '../../../../src/admin/api.ts';
 import { StoreError } from '../../../../src/contracts/errors.ts';
 import { checkLinearizable, describeViolation } from '../../linearizability/check-linearizable.ts';
 import type { Model, Operation } from '../../linearizability/model.ts';
@@ -78,7 +78,7 @@ async function inspect({ api, membership }: Serving): Promise<Metadata> {
   return { ...api.cluster().settings, ...Object.fromEntries(api.tokens().map(({ name, id }) => [name, id])) };
 }
 
-function change(api: StoreApi, input: AdminChange, timeoutMs: number): Promise<unknown> {
+function change(api: NodeApi, input: AdminChange, timeoutMs: number): Promise<unknown> {
   if (input.kind === 'settings') return api.putSettings(input.settings, timeoutMs);
   if (input.kind === 'remove token') return api.removeToken(input.name, timeoutMs);
   const rules = { read: [{ bucket: 'b', prefix: input.id }], write: [], metrics: false, admin: false };

@@ -9,10 +9,10 @@ import type {
 import { actorOf } from '../../src/core/causality/dot.ts';
 import { logIndex, memberNumber, type NodeId, nodeId, partition } from '../../src/core/ids.ts';
 import type { FeedStep } from '../../src/features/feeds/change-feed.ts';
-import { MemoryStore } from '../../src/testing/memory-store.ts';
+import { MemoryNodeApi } from '../../src/testing/memory-node-api.ts';
 
 /** A store whose reads wait until they are released, and which reports when one has arrived. */
-export class WaitingStore extends MemoryStore {
+export class WaitingStore extends MemoryNodeApi {
   readonly order: string[] = [];
   private readonly held: (() => void)[] = [];
   private arrived: (() => void) | undefined;
@@ -43,7 +43,7 @@ export class WaitingStore extends MemoryStore {
 }
 
 /** Keeps the last request. */
-export class RecordingStore extends MemoryStore {
+export class RecordingStore extends MemoryNodeApi {
   asked: GetRequest | WriteRequest | undefined;
 
   forget(): void {
@@ -62,7 +62,7 @@ export class RecordingStore extends MemoryStore {
 }
 
 /** Lists two keys on two pages, and feeds the second one, which waits until it is released. */
-export class LateStore extends MemoryStore {
+export class LateStore extends MemoryNodeApi {
   letGo: () => void = () => {};
   private readonly late = new Promise<void>((resolve) => {
     this.letGo = resolve;
@@ -91,7 +91,7 @@ export class LateStore extends MemoryStore {
 export const LARGE_BYTES = 16 * 1024 * 1024;
 
 /** Every read returns one large value, and listings and feeds never end. */
-export class LargeStore extends MemoryStore {
+export class LargeStore extends MemoryNodeApi {
   private readonly sibling = {
     ...{ value: Buffer.alloc(LARGE_BYTES, 'v'), contentType: '', meta: [], timestampMs: 0 },
     dot: { actor: actorOf(memberNumber(1), logIndex(1)), counter: 1 },
@@ -115,14 +115,14 @@ export class LargeStore extends MemoryStore {
 }
 
 /** Two members never confirm a change of properties. */
-export class PartitionedStore extends MemoryStore {
+export class PartitionedStore extends MemoryNodeApi {
   private readonly cutOff = [nodeId('n4'), nodeId('n5.2')];
 
-  override putBucket(...change: Parameters<MemoryStore['putBucket']>): Promise<readonly NodeId[]> {
+  override putBucket(...change: Parameters<MemoryNodeApi['putBucket']>): Promise<readonly NodeId[]> {
     return super.putBucket(...change).then(() => this.cutOff);
   }
 
-  override putSettings(...change: Parameters<MemoryStore['putSettings']>): Promise<readonly NodeId[]> {
+  override putSettings(...change: Parameters<MemoryNodeApi['putSettings']>): Promise<readonly NodeId[]> {
     return super.putSettings(...change).then(() => this.cutOff);
   }
 }

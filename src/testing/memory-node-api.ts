@@ -63,10 +63,10 @@ function holds(condition: api.WriteRequest['condition'], entry: Entry): boolean 
 }
 
 /**
- * A `StoreApi` of one replica in memory, for tests and benchmarks of the servers. A context is the counter up to which
+ * A `NodeApi` of one replica in memory, for tests and benchmarks of the servers. A context is the counter up to which
  * all writes are covered, then the single counters above it.
  */
-export class MemoryStore implements admin.StoreApi, api.KeyApi {
+export class MemoryNodeApi implements admin.NodeApi, api.KeyApi {
   readonly node: NodeId = nodeId('n1');
   readonly keys: api.KeyApi = this;
   /** A single replica has no membership changes. */
@@ -78,8 +78,8 @@ export class MemoryStore implements admin.StoreApi, api.KeyApi {
     transfers: async () => ({ transfers: [] }),
   };
   /** Change feeds need a causal clock, which this store lacks. */
-  readonly feeds: admin.StoreApi['feeds'] = { begin: rejectFeed, next: rejectFeed };
-  readonly watch: admin.StoreApi['watch'] = {
+  readonly feeds: admin.NodeApi['feeds'] = { begin: rejectFeed, next: rejectFeed };
+  readonly watch: admin.NodeApi['watch'] = {
     follow: (bucket, key, wake) => this.signal.follow(objectKey(bucket, key), wake),
   };
   readonly requests = new RequestHistory(systemClock);
