@@ -320,7 +320,17 @@ const COPIED_BYTES = 2 << 20;
 /** LMDB's errors for a damaged tree. lmdb-js reports a batch's last error, which is `BAD_TXN` after any of them. */
 const DAMAGE = /^MDB_(PAGE_NOTFOUND|CORRUPTED|CURSOR_FULL|PAGE_FULL|PROBLEM|BAD_TXN)/;
 
-function explained(error: unknown): unknown {
+/**
+ * lmdb-js 3.5.9 tests the size of a free-list record before it tests whether the record was found. So a commit to an
+ * intact file can fail with this text, and with `BAD_TXN`.
+ */
+const FALSE_ALARM = 'reserved freelist had a data entry with zero-size';
+
+export function explained(error: unknown): unknown {
+  if (error instanceof Error && error.message.includes(FALSE_ALARM))
+    return new Error('LMDB could not save its list of free pages: keep the data folder, and start the node again', {
+      cause: error,
+    });
   const name = error instanceof Error ? DAMAGE.exec(error.message)?.[0] : undefined;
   if (name === undefined) return error;
   const detail = `Stored data is damaged: a page of the state file cannot be changed (${name}).`;
