@@ -36,7 +36,9 @@ function finish(http: HttpContext, ctx: RequestContext): void {
   if (kind !== undefined) http.api.requests.count(kind, outcomeOf(status), tookMs, nowMs);
   http.inFlight--;
   http.setAwaitsClient(ctx, false);
-  ctx.grant?.end();
+  // A quick failure says nothing about how long requests take.
+  if (status >= 200 && status < 400) ctx.grant?.end();
+  else ctx.grant?.release();
   ctx.connection.next();
 }
 

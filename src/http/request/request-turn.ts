@@ -43,7 +43,9 @@ async function waitForTurn(
   const fromMs = clock.monotonicMs();
   const defaultMs = defaultTimeoutMs(http, ctx.heldBytes);
   const isExtended = outwaitsDefault(demand.kind);
-  const leftMs = timeoutMs && timeoutMs - ctx.queuedMs;
+  const unseenMs = http.waitedMs(ctx);
+  // The timeout of a write counts from when it may have been sent.
+  const leftMs = timeoutMs && timeoutMs - Math.max(ctx.queuedMs, isExtended ? unseenMs : 0);
   const turn = new Promise<Grant>((start, reject) =>
     http.admission.queueRequest(demand, {
       start,
@@ -51,7 +53,7 @@ async function waitForTurn(
       defaultTimeoutMs: defaultMs,
       // A request whose client may have left unseen must not outwait its default timeout (rule no-late-writes).
       timeoutMs: () => leftMs ?? (isExtended && ctx.hidesClose ? defaultMs : undefined),
-      unseenMs: http.waitedMs(ctx),
+      unseenMs,
       isClientClosed: () => !ctx.socket.readable,
     }),
   );

@@ -148,6 +148,7 @@ export class Connection {
     }
     this.begin();
     this.limitPipeline();
+    this.noteUnread();
     this.count();
   }
 
@@ -392,7 +393,7 @@ export class Connection {
     const grant = service.admission.tryAdmit(demand);
     if (grant !== undefined) return this.admit(grant);
     service.admission.queueRequest(demand, {
-      timeoutMs: () => requestTimeoutMs,
+      timeoutMs: () => undefined,
       defaultTimeoutMs: requestTimeoutMs,
       unseenMs: this.waitedMs,
       isClientClosed: () => this.isDisconnected,

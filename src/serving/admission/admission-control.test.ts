@@ -3,7 +3,15 @@ import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { StoreError } from '../../contracts/errors.ts';
 import { TickBudget } from '../../scheduling/tick-budget.ts';
 import { AdmissionControl } from './admission-control.ts';
-import { batchDemand, costOfBytes, type Demand, itemsDemand, keyDemand, smallBatchDemand } from './demand.ts';
+import {
+  batchDemand,
+  commandsDemand,
+  costOfBytes,
+  type Demand,
+  itemsDemand,
+  keyDemand,
+  smallBatchDemand,
+} from './demand.ts';
 import { GIVE_UP_MS } from './flow.ts';
 import { POLL_MS } from './loop-monitor.ts';
 import { LEASE_MS } from './seats.ts';
@@ -254,16 +262,28 @@ describe('seats', () => {
 });
 
 describe('rejections', () => {
-  test('at five times the capacity, all of the capacity is served promptly', async () => {
-    const { control, client, pass } = startNode();
-    const flood = client(keyDemand('b'), 32);
-    flood.sendEvery(1, 5);
-    await pass(1500);
-    flood.waitsMs.length = 0;
-    await pass(960);
-    expect(flood.waitsMs.filter((ms) => ms < 50)).toHaveLength(960);
-    expect([control.rejected, control.limit]).toEqual([flood.rejected, 32]);
+  test('however short its requests are, a flow starts none in the last tenth of its timeout', async () => {
+    const { client, pass } = startNode();
+    const burst = client(keyDemand('b', 1 << 20), 10, { timeoutMs: () => 2000 });
+    burst.send(300);
+    await pass(3000);
+    expect(Math.max(...burst.waitsMs)).toBeGreaterThan(1700);
+    expect(Math.max(...burst.waitsMs)).toBeLessThan(1850);
   });
+
+  test.each([keyDemand('b'), commandsDemand('b', 2)])(
+    'at five times the capacity of $kind, all of it is served promptly',
+    async (demand) => {
+      const { control, client, pass } = startNode();
+      const flood = client(demand, 32);
+      flood.sendEvery(1, 5);
+      await pass(1500);
+      flood.waitsMs.length = 0;
+      await pass(960);
+      expect(flood.waitsMs.filter((ms) => ms < 50)).toHaveLength(960);
+      expect([control.rejected, control.limit]).toEqual([flood.rejected, 32]);
+    },
+  );
 
   test('an overload ends once the queue can be served in time, although it never empties', async () => {
     const { client, pass } = startNode();

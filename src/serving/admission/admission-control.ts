@@ -48,7 +48,7 @@ interface Level {
   readonly turns: Turns;
 }
 
-const flowName = ({ kind, bucket }: Demand): string => `${kind} ${bucket}`;
+const flowName = ({ kind, bucket }: Demand): string => `${RULES[kind].waitsWith ?? kind} ${bucket}`;
 
 /**
  * Decides when the work of HTTP and Redis clients starts, and which requests are rejected (rule fair-admission).
@@ -194,7 +194,7 @@ export class AdmissionControl {
     this.loop.keepAwake();
     let flow = this.knownFlow(demand);
     if (flow === undefined) {
-      flow = new Flow(demand.kind, this.loop.workedMs);
+      flow = new Flow(this.loop.workedMs);
       this.flows.set(flowName(demand), flow);
     }
     flow.usedMs = this.loop.workedMs;

@@ -49,7 +49,7 @@ export function smallBatchDemand(bucket: string, bytes: number): Demand | undefi
 
 /** The start of a Redis command or pipeline. Its keys are admitted one by one afterwards. */
 export function commandsDemand(bucket: string, keys: number): Demand {
-  return { bucket, kind: keys > 1 ? 'few-keys' : 'keys', cost: 1, isPreliminary: true };
+  return { bucket, kind: keys > 1 ? 'pipelines' : 'keys', cost: 1, isPreliminary: true };
 }
 
 /** `count` keys of a batch, command or pipeline that has `total` keys. */

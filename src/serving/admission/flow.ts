@@ -1,6 +1,6 @@
 import { Fifo } from '../../core/fifo.ts';
 import type { Waiting, WaitingRequest } from './work.ts';
-import { longestWaitMs, RULES, type WorkKind } from './work-kinds.ts';
+import { longestWaitMs, RULES } from './work-kinds.ts';
 
 /** How long a request may wait in a long queue: half of the usual timeout of clients. */
 export const QUEUE_TIMEOUT_MS = 1000;
@@ -35,10 +35,7 @@ export class Flow {
   private readonly requests = new Fifo<WaitingRequest>();
   private readonly begun = new Fifo<Waiting>();
 
-  constructor(
-    private readonly kind: WorkKind,
-    public usedMs: number,
-  ) {}
+  constructor(public usedMs: number) {}
 
   get size(): number {
     return this.requests.size + this.begun.size;
@@ -92,11 +89,11 @@ export class Flow {
   }
 
   /** Whether the request's own limit is reached, or its client has given up. Half-closing alone does not show that. */
-  isTooLate({ work, sinceMs }: WaitingRequest, nowMs: number): boolean {
-    if (nowMs - sinceMs >= longestWaitMs(this.kind, work.timeoutMs(), work.defaultTimeoutMs, this.meanDurationMs))
+  isTooLate({ demand: { kind }, work, sinceMs }: WaitingRequest, nowMs: number): boolean {
+    if (nowMs - sinceMs >= longestWaitMs(kind, work.timeoutMs(), work.defaultTimeoutMs, this.meanDurationMs))
       return true;
     if (!work.isClientClosed()) return false;
-    const giveUpMs = RULES[this.kind].level === 'small' ? GIVE_UP_MS : QUEUE_TIMEOUT_MS;
+    const giveUpMs = RULES[kind].level === 'small' ? GIVE_UP_MS : QUEUE_TIMEOUT_MS;
     if (work.unseenMs + nowMs - sinceMs >= giveUpMs) this.overloadedMs = nowMs;
     return this.isOverloaded(nowMs);
   }
@@ -104,10 +101,11 @@ export class Flow {
   /** Removes the requests that have waited for too long. The newest `spared` have only their own limit. */
   takeOverdue(nowMs: number, elapsedMs: number, spared: number): readonly WaitingRequest[] {
     this.startedCost *= Math.exp(-elapsedMs / QUEUE_TIMEOUT_MS);
-    let surplus = RULES[this.kind].isShed ? this.requests.size - spared : 0;
+    let surplus = this.requests.size - spared;
     const overdue = this.requests.extract((request) => {
       const waitedMs = nowMs - request.sinceMs;
-      if (surplus-- <= 0 || waitedMs < QUEUE_TIMEOUT_MS) return this.isTooLate(request, nowMs);
+      const isShed = surplus-- > 0 && RULES[request.demand.kind].isShed;
+      if (!isShed || waitedMs < QUEUE_TIMEOUT_MS) return this.isTooLate(request, nowMs);
       if (this.requestsCost > this.startedCost) this.overloadedMs = nowMs;
       return true;
     });

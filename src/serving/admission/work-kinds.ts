@@ -2,8 +2,11 @@
 
 import type { FlowKind } from '../../contracts/flow-kind.ts';
 
-/** `few-keys`: a batch, command or pipeline for several keys, up to `FEW_KEYS_MAX`. */
-export type WorkKind = FlowKind | 'few-keys';
+/**
+ * `few-keys`: a batch for up to `FEW_KEYS_MAX` keys, or the keys of such a Redis command. `pipelines`: the start of Redis
+ * commands for several keys.
+ */
+export type WorkKind = FlowKind | 'few-keys' | 'pipelines';
 
 /** Each level has its own seats, so a small request never waits for the end of a scan. */
 export type LevelName = 'small' | 'bulk';
@@ -22,6 +25,8 @@ interface WorkRules {
   readonly hasAftermath: boolean;
   /** The kind that operators are told of. */
   readonly shownAs: FlowKind;
+  /** Default: the kind has flows of its own. */
+  readonly waitsWith?: WorkKind;
 }
 
 /** A third of the 60 s that a request may take. */
@@ -30,12 +35,15 @@ export const BULK_WAIT_MS_MAX = 20_000;
 const half: WaitLimit = (timeoutMs) => timeoutMs / 2;
 const whole: WaitLimit = (timeoutMs) => timeoutMs;
 const long: WaitLimit = () => BULK_WAIT_MS_MAX;
-const whileInTime: WaitLimit = (timeoutMs, durationMs) => Math.max(timeoutMs / 2, timeoutMs - 2 * durationMs);
+/** A tenth is left in any case: long ticks do not count in full as waiting time. */
+const whileInTime: WaitLimit = (timeoutMs, durationMs) =>
+  Math.max(timeoutMs / 2, timeoutMs - Math.max(2 * durationMs, timeoutMs / 10));
 
 // biome-ignore format: the columns are aligned
 export const RULES: Readonly<Record<WorkKind, WorkRules>> = {
   'keys':         { level: 'small', withTimeout: half,        withDefault: half,  isShed: true,  hasAftermath: false, shownAs: 'keys' },
   'few-keys':     { level: 'small', withTimeout: whileInTime, withDefault: long,  isShed: false, hasAftermath: false, shownAs: 'batches' },
+  'pipelines':    { level: 'small', withTimeout: half,        withDefault: half,  isShed: true,  hasAftermath: false, shownAs: 'batches', waitsWith: 'few-keys' },
   'large-values': { level: 'bulk',  withTimeout: whileInTime, withDefault: long,  isShed: false, hasAftermath: true,  shownAs: 'large-values' },
   'batches':      { level: 'bulk',  withTimeout: whileInTime, withDefault: long,  isShed: false, hasAftermath: false, shownAs: 'batches' },
   'listings':     { level: 'bulk',  withTimeout: whileInTime, withDefault: whole, isShed: true,  hasAftermath: false, shownAs: 'listings' },

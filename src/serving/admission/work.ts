@@ -5,7 +5,7 @@ import type { Demand } from './demand.ts';
 export interface Grant {
   /** May be called again. `measuredCost`: that of the values read or the script run, which predicts the flow's next costs. */
   release(measuredCost?: number): void;
-  /** Releases the seats of a request that has its response. Its duration predicts those of its flow. */
+  /** Releases the seats of a request that was served. Its duration predicts those of its flow. */
   end(): void;
 }
 

@@ -8,8 +8,8 @@ export const ADMISSION_MUTATIONS: readonly Mutation[] = [
   {
     name: 'all buckets share one flow',
     file: 'serving/admission/admission-control.js',
-    find: '`${kind} ${bucket}`',
-    replace: 'kind',
+    find: '?? kind} ${bucket}`',
+    replace: '?? kind}`',
     ...FAIR,
   },
   {
@@ -64,8 +64,8 @@ export const ADMISSION_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a large value waits for only half of its timeout',
     file: 'serving/admission/work-kinds.js',
-    find: 'timeoutMs - 2 * durationMs',
-    replace: '0',
+    find: '2 * durationMs',
+    replace: 'timeoutMs',
     ...FAIR,
   },
   {
