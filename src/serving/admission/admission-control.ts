@@ -27,8 +27,8 @@ const BULK_STEP_COST = 64;
  * Otherwise the last owner falls behind, with all messages to it.
  */
 const AFTERMATH = 2;
-/** A longer round trip lets no more large values overlap from the start. */
-const LINK_MS_MAX = 10;
+/** The round trip within one machine may measure `min`. Beyond `max`, no more large values overlap from the start. */
+const LINK_MS = { min: 2, max: 12 };
 /** The share of the memory for bodies from which a flow's queue takes no further large ones. */
 const BACKLOG_SHARE = { alone: 3 / 4, shared: 1 / 4 };
 
@@ -221,7 +221,7 @@ export class AdmissionControl {
     if (level === 'small') return Math.min(cost, SMALL_COST_MAX);
     if (!hasAftermath) return cost;
     // Alone, large values overlap more the longer they wait for their link: with 10 ms, three of 1 MB do.
-    const loneShare = 1 / (1 + Math.min(LINK_MS_MAX, this.deps.waits.nearestPeerMs()));
+    const loneShare = 1 / (1 + Math.max(0, Math.min(LINK_MS.max, this.deps.waits.nearestPeerMs()) - LINK_MS.min));
     return Math.ceil(cost * Math.max(loneShare, this.loop.sharing));
   }
 

@@ -4,6 +4,8 @@ import type { Demand } from './demand.ts';
 const MEAN_MS = 250;
 /** With this many seats of other work in that time, which is 12 small requests a second, a flow gives way in full. */
 const FULL_COST = 3;
+/** Full contention lasts this long. On an overloaded node other work arrives in bursts, and the gaps prove nothing. */
+const FULL_MS = 1000;
 
 /**
  * Measures how much work has recently started beside that of the heaviest flow. As in a majority vote (Boyer and Moore),
@@ -14,6 +16,7 @@ export class Contention {
   private lead = 0;
   private cancelled = 0;
   private decayedMs = 0;
+  private fullMs = Number.NEGATIVE_INFINITY;
 
   note(demand: Demand, cost: number): void {
     const { leader } = this;
@@ -28,10 +31,11 @@ export class Contention {
 
   /** From 0 for a flow that is alone to 1. It is a cube, so that a trickle of requests hardly counts. */
   degreeAt(nowMs: number): number {
+    if (this.cancelled >= FULL_COST) this.fullMs = nowMs;
     const kept = Math.exp((this.decayedMs - nowMs) / MEAN_MS);
     this.decayedMs = nowMs;
     this.lead *= kept;
     this.cancelled *= kept;
-    return Math.min(1, (this.cancelled / FULL_COST) ** 3);
+    return nowMs - this.fullMs < FULL_MS ? 1 : (this.cancelled / FULL_COST) ** 3;
   }
 }
