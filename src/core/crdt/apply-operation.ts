@@ -246,12 +246,12 @@ class DeltaBuilder {
   }
 
   /** Errors: OperationRejection, if the field holds something else. */
-  private ofKind(name: string, kind: CrdtEntry['kind']): FieldEntries {
+  private ofKind(name: string, kind: keyof typeof BEGINNINGS): FieldEntries {
     const field = this.field(name);
     const other = field.kindLeft((one) => one.entry.kind === kind || !this.isHidden(one));
     if (other === undefined || other === kind) return field;
     const message = `the field ${JSON.stringify(name)} holds a ${NAMES[other]}, not a ${NAMES[kind]}`;
-    throw new OperationRejection('wrong-type', message);
+    throw new OperationRejection('wrong-type', `${message}: remove the field, and begin it with ${BEGINNINGS[kind]}`);
   }
 
   private isHidden({ sibling }: DecodedEntry): boolean {
@@ -326,6 +326,12 @@ const NAMES: Readonly<Record<CrdtEntry['kind'], string>> = {
   removal: 'removal',
   'removed sums': 'removal',
   expiry: 'expiry',
+};
+
+const BEGINNINGS = {
+  sum: '{"increment":0} instead of a number',
+  member: '{"add":[...]} instead of a list',
+  register: 'a value',
 };
 
 /** Linear searches for a member before an index is built, which costs more than a few searches. */

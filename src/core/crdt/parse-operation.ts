@@ -78,7 +78,7 @@ const fieldSteps: ParseSteps = (input, fail, field = '') => {
   throw fail('', `expected a text, number, ${forms}`);
 };
 
-/** Parses an object that has only the `known` fields. `what` they hold is for the error if they change nothing. */
+/** Parses an object that has only the `known` fields. `what` they hold is for the error if it has none of them. */
 function operation(
   what: string,
   known: readonly string[],
@@ -90,7 +90,8 @@ function operation(
     const steps = read(input, fail, field);
     for (const name in input)
       if (!known.includes(name)) throw fail(name, `there is no such field: expected ${known.join(', ')}`);
-    if (steps.length === 0) throw fail('', `expected ${what} to \`${known.join('` or `')}\``);
+    if (known.every((name) => input[name] === undefined))
+      throw fail('', `expected ${what} to \`${known.join('` or `')}\``);
     return steps;
   };
 }
