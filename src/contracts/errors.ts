@@ -29,6 +29,7 @@ export const ERROR_CODES = [
   'wrong-type',
   'conflict',
   'precondition-failed',
+  'patch-failed',
   'overloaded',
   'not-ready',
   'no-leader',
@@ -72,6 +73,8 @@ export interface ErrorDetails {
   readonly retryable?: boolean;
   readonly epoch?: number;
   readonly field?: string;
+  /** The index of the operation that has made a patch fail. */
+  readonly operation?: number;
   readonly retryAfterS?: number;
   /** The current value, if a condition does not hold and the client has requested the value. */
   readonly present?: object;

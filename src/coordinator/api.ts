@@ -9,6 +9,7 @@ import type { SumState } from '../core/crdt/sum-states.ts';
 import type { Epoch, NodeId } from '../core/ids.ts';
 import type { KeyChange, Update, Updated } from '../core/key-change.ts';
 import type { KeyBounds } from '../core/key-range.ts';
+import type { Patch } from '../core/patches/patch.ts';
 import type { CountLevel, QuorumLevel } from '../core/quorum/quorum-spec.ts';
 import type { CrdtType } from '../core/versions/version.ts';
 import type { ListExplanation, ReadExplanation, WriteExplanation } from './explanation.ts';
@@ -181,7 +182,7 @@ export interface WriteRequest {
   readonly bucket: string;
   readonly key: string;
   readonly timeoutMs: number;
-  readonly change: KeyChange | Update;
+  readonly change: KeyChange | Patch | Update;
   /** For a put of a paged value: its pages that the key does not have yet. */
   readonly staged?: StagedPages | undefined;
   /** TTL or expiry time, as `endMs` expects it; {@link UNLIMITED} for none. Default: the bucket's `ttl`. */

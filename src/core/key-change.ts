@@ -36,6 +36,8 @@ export interface Update {
   readonly digest?: number;
   /** It puts back what an earlier update took. That must not be lost, so the bucket's quota does not apply. */
   readonly isRestoring?: boolean;
+  /** It parses and writes the whole value, so a round takes only a few such updates of a large one. */
+  readonly isPatch?: boolean;
   /**
    * Pure. `before`: undefined if the key has no value. `ttlMs`: the bucket's default for a new value.
    * Errors: MissingPages.

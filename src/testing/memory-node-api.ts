@@ -114,6 +114,7 @@ export class MemoryNodeApi implements admin.NodeApi, api.KeyApi {
     if (!holds(request.condition, before))
       throw new StoreError('precondition-failed', 'the key has another value', { outcome: 'not_applied' });
     if (change.kind === 'update') return this.update(request, change, before);
+    if (change.kind === 'patch') throw new StoreError('not-supported', 'a store in memory applies no patches');
     if (change.kind === 'touch') return this.touch(object, before, ttlMs);
     const [upTo = 0, ...single] = context === undefined ? [before.newest] : parseContext(context);
     const kept = before.siblings.filter(({ dot }) => dot.counter > upTo && !single.includes(dot.counter));

@@ -4,6 +4,7 @@ import { StoreError } from '../../src/contracts/errors.ts';
 import type { GetRequest, GetResult, WriteRequest } from '../../src/coordinator/api.ts';
 import type { CounterBounds } from '../../src/core/crdt/operation.ts';
 import { DELETE, type KeyChange, type Operate } from '../../src/core/key-change.ts';
+import { type Patch, readPatch } from '../../src/core/patches/patch.ts';
 
 export const put = (key: string, value: string, more: Partial<WriteRequest> = {}): WriteRequest => ({
   ...{ bucket: 'b', key, timeoutMs: 2000, context: undefined, returnValue: false },
@@ -49,4 +50,10 @@ export async function errorOf(request: Promise<unknown>): Promise<StoreError> {
 export function inReadOrder(reader: string, owners: readonly string[]): readonly string[] {
   const sorted = owners.toSorted();
   return [...sorted.filter((id) => id >= reader), ...sorted.filter((id) => id < reader)];
+}
+
+/** A JSON Patch for a list, and a merge patch for an object. */
+export function patchWith(patch: object): Patch {
+  const format = Array.isArray(patch) ? 'patch' : 'merge';
+  return readPatch(format, JSON.stringify(patch), (field, reason) => new RangeError(`${field}: ${reason}`));
 }

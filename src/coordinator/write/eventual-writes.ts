@@ -102,6 +102,11 @@ export function runWrite(deps: EventualDeps, request: WriteRequest, task: WriteT
 export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize: number): WriteTask {
   const { bucket, change, returnValue, timeoutMs } = request;
   const view = requireClientView(deps);
+  if (change.kind === 'patch') {
+    const remedies = 'use a bucket with {"conflict":"linearizable"}, or a map, which merges changes of its fields';
+    const detail = `concurrent patches in ${bucket} would lose changes: ${remedies}`;
+    throw new StoreError('conditional-unsupported', detail, { outcome: 'not_applied', retryable: false });
+  }
   if (change.kind === 'update') {
     const detail = `${bucket} is not linearizable: set its property conflict to refuse before its first use`;
     throw new StoreError('wrong-type', detail, { outcome: 'not_applied', retryable: false });

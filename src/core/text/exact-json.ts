@@ -90,7 +90,7 @@ function* changingNumbers(json: string): Generator<RegExpExecArray, void> {
 }
 
 /** The position after the closing quote. A regular expression would overflow its stack on a long string. */
-function endOfString(json: string, opening: number): number {
+export function endOfString(json: string, opening: number): number {
   for (let quote = json.indexOf('"', opening + 1); quote >= 0; quote = json.indexOf('"', quote + 1)) {
     let backslashes = 0;
     while (json[quote - backslashes - 1] === '\\') backslashes++;

@@ -12,6 +12,7 @@ import { ReceiptArchive } from './archive/receipt-archive.ts';
 import { floorAfterLoss } from './paxos/acceptor.ts';
 import { IncrementUpdate } from './paxos/increment-update.ts';
 import { idempotencyKeyGenerator } from './paxos/linearizable-write.ts';
+import { PatchUpdate } from './paxos/patch-update.ts';
 import { isTouchInput, touchUpdate } from './paxos/touch-update.ts';
 import { AcceptorCalls } from './proposer/acceptor-calls.ts';
 import { LinearizableExpiry } from './proposer/expiry.ts';
@@ -19,7 +20,7 @@ import { KeyQueues } from './proposer/key-queues.ts';
 import { OwnVersions } from './proposer/own-versions.ts';
 import { PromiseResolver } from './proposer/promise-resolver.ts';
 import { checkCapacity } from './proposer/proposal-storage.ts';
-import { incrementSettings } from './requests/counters.ts';
+import { updateSettings } from './requests/counters.ts';
 import { AGREE, linearizableHandler } from './requests/forwarded-tasks.ts';
 import { Proposers } from './requests/proposers.ts';
 import type { CollectionValues, LinearizableDeps } from './requests/requests.ts';
@@ -51,14 +52,17 @@ export function createLinearizable(core: Deps) {
     histories,
     archive,
     promises,
-    queues: new KeyQueues(clock),
+    queues: new KeyQueues(clock, store),
     acceptorCalls,
     collections,
     touch,
-    readUpdate: (input, key) =>
-      isTouchInput(input)
-        ? touch
-        : (IncrementUpdate.read(() => incrementSettings(core, key), input) ?? core.readUpdate(input, key)),
+    readUpdate(input, key) {
+      if (isTouchInput(input)) return touch;
+      const settingsOf = () => updateSettings(core, key);
+      return (
+        IncrementUpdate.read(settingsOf, input) ?? PatchUpdate.read(settingsOf, input) ?? core.readUpdate(input, key)
+      );
+    },
     proposalStorage: { check: (proposal) => checkCapacity(core, proposal), pagesOf: collections.pagesOf },
     proposers: new Proposers(core),
     forwards: new CallBatcher(calls, AGREE),

@@ -5,6 +5,7 @@ import { CRDT_RULES } from '../../core/crdt/crdt-rules.ts';
 import { encodeOperation } from '../../core/crdt/operation.ts';
 import { boundsIn } from '../../core/crdt/parse-operation.ts';
 import { DELETE, type KeyChange, type Operate } from '../../core/key-change.ts';
+import { PATCH_BYTES_MAX, type Patch, type PatchFormat, readPatch } from '../../core/patches/patch.ts';
 import { LEVEL_NAMES, parseLevel, type QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { isJsonObject } from '../../core/text/exact-json.ts';
 import { CRDT_TYPES } from '../../core/versions/version.ts';
@@ -31,7 +32,7 @@ export interface BatchItem {
   readonly key: string;
   readonly headers: RequestHeaders;
   /** Undefined for a read. */
-  readonly change: KeyChange | undefined;
+  readonly change: KeyChange | Patch | undefined;
   /** Of a write. The batch's `r` applies only to reads. */
   readonly r?: QuorumLevel | undefined;
   /** Default: the batch's. */
@@ -52,11 +53,14 @@ export function itemLimits(http: HttpContext, bucket: string): ItemLimits {
 type Fields = Readonly<Record<string, unknown>>;
 
 const DELETE_FIELDS: readonly string[] = ['op', 'key', 'context', 'ifMatch', 'ifNoneMatch', 'idempotencyKey', 'r'];
+const PATCH_FIELDS = [...DELETE_FIELDS.filter((name) => name !== 'context'), 'patch', 'ttl', 'expires'];
 const FIELDS: Readonly<Record<string, readonly string[]>> = {
   get: ['op', 'key'],
   delete: DELETE_FIELDS,
   put: [...DELETE_FIELDS, 'value', 'valueBase64', 'contentType', 'meta', 'ttl', 'expires'],
   update: [...DELETE_FIELDS, 'type', 'operation', 'ttl', 'expires', 'keepttl'],
+  patch: PATCH_FIELDS,
+  merge: PATCH_FIELDS,
 };
 const FIELD_OF_HEADER: Readonly<Record<string, string>> = {
   'Causal-Context': 'context',
@@ -71,7 +75,7 @@ export function readItem(sent: unknown, limits: ItemLimits): BatchItem {
   const fields = sent as Fields;
   const { op } = fields;
   const known = typeof op === 'string' && Object.hasOwn(FIELDS, op) ? FIELDS[op] : undefined;
-  if (known === undefined) throw badField('op', 'expected get, put, delete or update');
+  if (known === undefined) throw badField('op', 'expected get, put, delete, update, patch or merge');
   for (const name in fields)
     if (!known.includes(name)) throw badField(name, `a ${op} has no such field: expected ${known.join(', ')}`);
   const key = textOf(fields, 'key') ?? '';
@@ -82,6 +86,8 @@ export function readItem(sent: unknown, limits: ItemLimits): BatchItem {
   if (op === 'delete') return { key, headers, r, change: DELETE };
   if (op === 'update')
     return { key, headers, r, change: operationIn(fields, limits.operation), ttlMs: expiryIn(fields) };
+  if (op === 'patch' || op === 'merge')
+    return { key, headers, r, change: patchIn(fields, op), ttlMs: expiryIn(fields) };
   const change = putOf(headers, valueIn(fields));
   const field = fields.value === undefined ? 'valueBase64' : 'value';
   const oversized = change.value.length > limits.value ? field : undefined;
@@ -89,7 +95,7 @@ export function readItem(sent: unknown, limits: ItemLimits): BatchItem {
 }
 
 /** Applies the batch's `keepttl=true` to an increment without that field. */
-export const keepingTtl = (change: KeyChange | undefined): KeyChange | undefined =>
+export const keepingTtl = (change: BatchItem['change']): BatchItem['change'] =>
   change?.kind === 'operate' && change.operation.type === 'counter'
     ? { ...change, keepsTtl: change.keepsTtl ?? true }
     : change;
@@ -203,6 +209,15 @@ function operationIn({ type: sent, operation: steps, keepttl: keepsTtl }: Fields
   const isSmall = type === 'counter' || encodeOperation(operation).length <= bytesMax;
   if (isSmall) return { kind: 'operate', operation, bounds: boundsIn(steps, fail), keepsTtl };
   throw new StoreError('value-too-large', `the operation is over ${bytesMax} bytes`, { field: 'operation' });
+}
+
+/** The patch is text, so that its numbers keep their digits in every format of a batch. */
+function patchIn(fields: Fields, format: PatchFormat): Patch {
+  const text = textOf(fields, 'patch');
+  if (text === undefined) throw badField('patch', 'expected the JSON of the patch, as text');
+  if (Buffer.byteLength(text) > PATCH_BYTES_MAX)
+    throw new StoreError('value-too-large', `the patch is over ${PATCH_BYTES_MAX} bytes`, { field: 'patch' });
+  return readPatch(format, text, (path, reason) => badField(path === '' ? 'patch' : `patch.${path}`, reason));
 }
 
 function levelIn({ r }: Fields): QuorumLevel | undefined {

@@ -7,7 +7,7 @@ import { TIMEOUT_MS_MAX } from '../../core/timeout.ts';
 import { jsonValue } from '../../encoding/json-value.ts';
 import { packDocument } from '../../encoding/message-pack.ts';
 import { OutOfBounds, PreconditionFailed } from '../../features/linearizable/requests/precondition-failed.ts';
-import { costOfBytes, itemsDemand } from '../../serving/admission/demand.ts';
+import { costOfBytes, itemsDemand, patchDemand } from '../../serving/admission/demand.ts';
 import type { Grant, Work } from '../../serving/admission/work.ts';
 import { permissionOf } from '../data/key-requests.ts';
 import type { HttpContext } from '../http-context.ts';
@@ -113,7 +113,9 @@ class RunningItem implements Work {
     const { http, bucket, placeMs, admittedKeys } = this.runner;
     const { change } = this.item;
     this.queuedMs = http.options.clock.monotonicMs();
-    const demand = itemsDemand(bucket, 1, admittedKeys, change?.kind === 'put' ? change.value.length : 0);
+    const sentBytes = change?.kind === 'put' ? change.value.length : 0;
+    const demand =
+      change?.kind === 'patch' ? patchDemand(bucket, admittedKeys) : itemsDemand(bucket, 1, admittedKeys, sentBytes);
     http.admission.schedule(demand, this, placeMs ?? this.queuedMs);
   }
 
@@ -249,13 +251,14 @@ export function redacted(outcome: ItemOutcome, rejection: StoreError): ItemOutco
 function itemResponse(outcome: ItemOutcome, valueFields: (value: Uint8Array) => object): object {
   if (outcome.kind === 'failed') {
     const { code, message: detail, details } = outcome.error;
-    const { outcome: writeOutcome, failed, pending, explain } = details;
+    const { outcome: writeOutcome, operation, failed, pending, explain } = details;
     const nodes = { ...(failed && { failed }), ...(pending && { pending }) };
     const counter = outcome.error instanceof OutOfBounds && outcome.error.current;
     const error = {
       code,
       detail,
       ...(writeOutcome && { outcome: writeOutcome }),
+      ...(operation !== undefined && { operation }),
       ...nodes,
       ...(counter && { present: versionFields(counter, jsonValue) }),
       ...(explain && { explain }),

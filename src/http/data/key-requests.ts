@@ -3,7 +3,7 @@
 import type { GetRequest, WriteRequest } from '../../coordinator/api.ts';
 import type { Permission } from '../../core/access/access-rules.ts';
 import type { Condition } from '../../core/condition.ts';
-import type { KeyChange, Put } from '../../core/key-change.ts';
+import type { Put } from '../../core/key-change.ts';
 import { keyDemand } from '../../serving/admission/demand.ts';
 import type { HttpContext } from '../http-context.ts';
 import { readParameters, type writeParameters } from '../request/query-parameters.ts';
@@ -54,7 +54,7 @@ export function writeRequest(
   ctx: RequestContext,
   { bucket, key }: ObjectAddress,
   parameters: ReturnType<typeof writeParameters>,
-  change: KeyChange,
+  change: WriteRequest['change'],
   condition: Condition | undefined,
 ): WriteRequest {
   const { r, w, pw, sloppy, returnValue, explain, ttlMs } = parameters;

@@ -1,14 +1,14 @@
 import { Hono } from 'hono';
-import { DELETE, TOUCH } from '../../core/key-change.ts';
+import { DELETE } from '../../core/key-change.ts';
 import { keyDemand } from '../../serving/admission/demand.ts';
 import { valueBytesMax, valueBytesMaxOfKey } from '../../serving/value-limit.ts';
 import { type Environment, nodeHandler } from '../environment.ts';
 import type { HttpContext } from '../http-context.ts';
 import { allow, type KeyRight } from '../middleware/allow.ts';
-import { createParameters, touchParameters, writeParameters } from '../request/query-parameters.ts';
+import { createParameters, writeParameters } from '../request/query-parameters.ts';
 import { collectBody, rejectBody } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
-import { badHeader, checkWriteHeaders } from '../request/request-headers.ts';
+import { checkWriteHeaders } from '../request/request-headers.ts';
 import { decodeBucket, KV_PREFIX, kvAddress, kvPath } from '../request/request-target.ts';
 import { backlogCheck } from '../request/request-turn.ts';
 import { writeCondition } from '../request/write-condition.ts';
@@ -16,6 +16,7 @@ import { checkPrefix, idempotentKey, serverKey } from './generated-keys.ts';
 import { admittedRead, keyTurn, permissionOf, putOf, writeRequest } from './key-requests.ts';
 import { respondToRead, respondToWrite } from './kv-response.ts';
 import { listPermission, serveList } from './list-route.ts';
+import { servePatch } from './patch-route.ts';
 
 const toRead: KeyRight = ({ path }) => permissionOf('read', kvAddress(path));
 const toWrite: KeyRight = ({ path }) => permissionOf('write', kvAddress(path));
@@ -26,7 +27,7 @@ const toCreate: KeyRight = ({ path, query }) =>
 export const kvRoutes = new Hono<Environment>()
   .get('/v1/kv/:bucket/:key{.+}', allow(toRead), nodeHandler(read))
   .put('/v1/kv/:bucket/:key{.+}', allow(toWrite), nodeHandler(change))
-  .patch('/v1/kv/:bucket/:key{.+}', allow(toWrite), nodeHandler(touch))
+  .patch('/v1/kv/:bucket/:key{.+}', allow(toWrite), nodeHandler(servePatch))
   .delete('/v1/kv/:bucket/:key{.+}', allow(toWrite), nodeHandler(change))
   .get('/v1/kv/:bucket', allow(listPermission), nodeHandler(serveList))
   .post('/v1/kv/:bucket', allow(toCreate), nodeHandler(create));
@@ -49,22 +50,6 @@ async function change(http: HttpContext, ctx: RequestContext): Promise<void> {
     method === 'PUT' ? putOf(ctx.headers, await collectValue(http, ctx, address.bucket, address.key)) : DELETE;
   await keyTurn(http, ctx, address.bucket, parameters);
   const request = writeRequest(http, ctx, address, parameters, change, condition);
-  respondToWrite(http, ctx, await http.api.keys.write(request));
-}
-
-/** Changes only the expiry of the key's values. */
-async function touch(http: HttpContext, ctx: RequestContext): Promise<void> {
-  const address = kvAddress(ctx.path);
-  const parameters = touchParameters(ctx.query);
-  checkWriteHeaders(ctx.headers);
-  await rejectBody(http, ctx);
-  const { causalContext, ifNoneMatch, meta } = ctx.headers;
-  const unwanted = { 'Causal-Context': causalContext, 'If-None-Match': ifNoneMatch, 'Quorate-Meta-*': meta };
-  for (const [field, value] of Object.entries(unwanted))
-    if (value !== undefined) throw badHeader(field, `${field}: expected none, since PATCH changes only the expiry`);
-  const condition = writeCondition(http, address.bucket, ctx.headers);
-  await keyTurn(http, ctx, address.bucket, parameters);
-  const request = writeRequest(http, ctx, address, parameters, TOUCH, condition);
   respondToWrite(http, ctx, await http.api.keys.write(request));
 }
 

@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { CRDT_TYPES, type CrdtType } from '../../core/versions/version.ts';
+import { PATCH_TYPES } from '../../encoding/patch-types.ts';
 import { CURSOR_BODY } from '../data/changes-route.ts';
 import { BATCH_PREFIX, COLLECTIONS_PREFIX, FEED_PREFIX, KV_PREFIX, TYPES_PREFIX } from '../request/request-target.ts';
 import { DEFAULT_CONTENT_TYPE, EVENTS_TYPE, JSON_TYPE, LINES_TYPE } from '../response/representations.ts';
@@ -16,6 +17,7 @@ import {
   COLLECTION_LINE,
   CRDTS,
   ITEM_RESULT,
+  JSON_PATCH,
   KEY_PAGE,
   LIST_LINE,
   PIECES,
@@ -125,13 +127,15 @@ const KEYS: readonly Operation[] = [
     ...ofKey,
     method: 'PATCH',
     id: 'touchKey',
-    summary: 'Change when a value expires, without sending it again',
+    summary: 'Change parts of a JSON value, or only when a value expires',
     description:
-      "Without `ttl` and `expires`, the bucket's `ttl` applies. Only linearizable buckets take `Idempotency-Key`.",
+      "With a body, a linearizable bucket applies it as a patch, and the value keeps its expiry unless `ttl` or `expires` is given. Without a body, only the expiry changes: by default to the bucket's `ttl`. Only linearizable buckets take `Idempotency-Key`.",
     right: 'write',
-    query: TOUCH_QUERY,
+    query: { ...TOUCH_QUERY, returnvalue: PUT_QUERY.returnvalue },
     headers: { 'If-Match': CONDITION_HEADERS['If-Match'], ...RETRY_HEADERS },
-    responses: { 204: written, 412: conditionFailed },
+    body: { [PATCH_TYPES.patch]: JSON_PATCH, [PATCH_TYPES.merge]: z.unknown() },
+    isBodyOptional: true,
+    responses: { 204: written, 200: returned, 412: conditionFailed },
   },
   {
     ...ofKey,

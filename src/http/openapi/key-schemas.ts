@@ -1,6 +1,8 @@
 /** The bodies of the routes of keys, and problem documents. Tests compare them with the parsers and real responses. */
+
 import { z } from 'zod';
 import { ERROR_CODES } from '../../contracts/errors.ts';
+import { OPERATIONS_MAX } from '../../core/patches/patch.ts';
 import { CRDT_TYPES, type CrdtType } from '../../core/versions/version.ts';
 import { CONTENT_TYPES } from '../../features/collections/types/json-form.ts';
 import { BATCH_ITEMS_MAX } from '../http-limits.ts';
@@ -54,6 +56,7 @@ export const PROBLEM = z
     detail: text,
     instance: text.optional(),
     field: text.optional().describe('The parameter, header or field of the body that is invalid.'),
+    operation: z.int().optional().describe('The index of the operation that has made a patch fail.'),
     required: z.int().optional().describe('The number of replicas that the quorum needed.'),
     acked: texts.optional(),
     failed: z.array(z.object({ node: text, reason: text })).optional(),
@@ -161,6 +164,27 @@ const write = {
 };
 const expiry = { ttl: text.optional(), expires: text.optional() };
 
+const pointer = text.describe('A JSON Pointer (RFC 6901), such as `/items/0`.');
+
+export const JSON_PATCH = z
+  .array(
+    z
+      .object({
+        op: z.enum(['add', 'remove', 'replace', 'move', 'copy', 'test', 'increment']),
+        path: pointer,
+        from: pointer.optional().describe('The source of `move` and `copy`.'),
+        value: z.unknown().optional().describe('For `add`, `replace` and `test`. For `increment`, an integer.'),
+        min: z.int().optional().describe('The lowest result of `increment`.'),
+        max: z.int().optional().describe('The highest result of `increment`.'),
+      })
+      .meta({ id: 'PatchOperation' }),
+  )
+  .max(OPERATIONS_MAX);
+
+const { context: _, ...conditional } = write;
+const patchItem = (op: string, format: string) =>
+  z.strictObject({ op: z.literal(op), ...conditional, patch: text.describe(`A ${format}, as text.`), ...expiry });
+
 export const BATCH_ITEM = z
   .discriminatedUnion('op', [
     z.strictObject({ op: z.literal('get'), key: text }),
@@ -182,6 +206,8 @@ export const BATCH_ITEM = z
       ...expiry,
       keepttl: z.boolean().optional().describe("As the parameter of a single increment. Default: the batch's."),
     }),
+    patchItem('patch', 'JSON Patch'),
+    patchItem('merge', 'JSON Merge Patch'),
   ])
   .meta({ id: 'BatchItem' });
 
@@ -200,6 +226,7 @@ export const ITEM_RESULT = z
       code: true,
       detail: true,
       outcome: true,
+      operation: true,
       failed: true,
       pending: true,
       present: true,

@@ -68,7 +68,7 @@ function operationObject(operation: Operation, schemas: SchemaConverter): object
     description,
     security: securityOf(right),
     parameters,
-    requestBody: body && { required: true, content: schemas.content(body) },
+    requestBody: body && { required: !operation.isBodyOptional, content: schemas.content(body) },
     responses: { ...responses, '4XX': problem, '5XX': problem },
   };
 }

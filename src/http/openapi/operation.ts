@@ -18,6 +18,7 @@ export interface Operation {
   readonly query?: Schemas;
   readonly headers?: Schemas;
   readonly body?: Schemas;
+  readonly isBodyOptional?: true;
   /** By status. Problems need no entry, unless they have headers of their own. */
   readonly responses: Readonly<Record<string, OperationResponse>>;
 }

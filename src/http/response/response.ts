@@ -132,6 +132,7 @@ export const PROBLEMS: Readonly<Record<ErrorCode, ProblemKind>> = {
   'wrong-type': { status: 409, title: 'The key holds another type', retryable: false },
   conflict: { status: 409, title: 'Conflict', retryable: false },
   'precondition-failed': { status: 412, title: 'Precondition failed', retryable: false },
+  'patch-failed': { status: 409, title: 'The patch does not apply', retryable: false },
   overloaded: { status: 429, title: 'Overloaded', retryable: true },
   'not-ready': { status: 503, title: 'Not ready', retryable: true },
   'no-leader': { status: 503, title: 'No metadata leader', retryable: true },
@@ -159,7 +160,8 @@ export type ProblemFacts = Pick<StoreError, 'code' | 'message' | 'details'>;
 /** The problem document (RFC 9457). `instance` is the request's path, undefined if it could not be read. */
 export function problemText(error: ProblemFacts, instance: string | undefined): string {
   const kind = PROBLEMS[error.code];
-  const { required, acked, failed, pending, outcome, retryable, epoch, field, present, explain } = error.details;
+  const { required, acked, failed, pending, outcome, retryable, epoch, field, operation, present, explain } =
+    error.details;
   return JSON.stringify({
     type: 'about:blank',
     title: kind.title,
@@ -168,6 +170,7 @@ export function problemText(error: ProblemFacts, instance: string | undefined): 
     detail: error.message,
     instance,
     field,
+    operation,
     required,
     acked,
     failed,

@@ -60,6 +60,12 @@ export function itemsDemand(bucket: string, count: number, total: number, sentBy
   return { bucket, kind: 'few-keys', cost: count + costOfBytes(sentBytes) };
 }
 
+/** A patch in a request for `total` keys. Its cost depends on the size of the value, which only its proposer sees. */
+export const patchDemand = (bucket: string, total: number): Demand => ({
+  ...itemsDemand(bucket, 1, total),
+  cost: SMALL_COST_MAX,
+});
+
 export function listingDemand(request: ListKeysRequest): Demand {
   const { bucket, limit, partition } = request;
   const isOnePartition = partition !== undefined || sharedPartitionKey(keyRange(bucket, request)) !== undefined;

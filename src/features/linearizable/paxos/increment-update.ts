@@ -15,8 +15,8 @@ export const COUNTER_TYPE = 'application/json';
 const DIGITS_MAX = String(Number.MIN_SAFE_INTEGER).length;
 const NO_REPLY = new Uint8Array(0);
 
-/** What an increment needs of the node that applies it. */
-export interface IncrementSettings {
+/** What an increment or patch needs of the node that applies it. */
+export interface UpdateSettings {
   readonly checksum32: (bytes: Uint8Array) => number;
   readonly valueBytesMax: number;
 }
@@ -28,7 +28,7 @@ export class IncrementUpdate implements Update {
   readonly digest: number;
 
   constructor(
-    private readonly settings: IncrementSettings,
+    private readonly settings: UpdateSettings,
     private readonly by: number,
     private readonly min = Number.MIN_SAFE_INTEGER,
     private readonly max = Number.MAX_SAFE_INTEGER,
@@ -41,7 +41,7 @@ export class IncrementUpdate implements Update {
   }
 
   /** Undefined for the input of another update. Errors: DecodeError. */
-  static read(settingsOf: () => IncrementSettings, input: Uint8Array): IncrementUpdate | undefined {
+  static read(settingsOf: () => UpdateSettings, input: Uint8Array): IncrementUpdate | undefined {
     const source = new ByteReader(input);
     if (source.u8() !== INCREMENT || source.string() !== NAME) return undefined;
     const [by, min, max] = [source.signed(), source.signed(), source.signed()];

@@ -1,5 +1,5 @@
 import { StoreError } from '../../../contracts/errors.ts';
-import type { Clock, Timer } from '../../../contracts/ports.ts';
+import type { Clock, Store, Timer } from '../../../contracts/ports.ts';
 import type { OutcomeListener, QuorumReport } from '../../../coordinator/api.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
@@ -13,6 +13,8 @@ import type { ProposedReply } from '../paxos/updates.ts';
 const WAITING_MAX = 1000;
 /** Maximum number of requests per round. The version that it creates has a receipt of each write. */
 const ROUND_MAX = 64;
+/** A round takes no further patch once its patches process this much: it computes them all in one tick. */
+const ROUND_PATCH_BYTES = 256 * 1024;
 
 /** Call `onEnd` once, before the requests get their responses. */
 export type BeginRound = (
@@ -28,7 +30,10 @@ export class KeyQueues {
   /** For each key with a round in flight, the requests that wait for the next one. */
   private readonly waiting = new Map<ObjectKey, QueuedRequest[]>();
 
-  constructor(private readonly clock: Clock) {}
+  constructor(
+    private readonly clock: Clock,
+    private readonly store: Pick<Store, 'read'>,
+  ) {}
 
   enqueue(request: QueuedRequest, begin: BeginRound): void {
     const { key } = request.task;
@@ -69,16 +74,35 @@ export class KeyQueues {
   private takeBatch(key: ObjectKey, nowMs: number): readonly QueuedRequest[] {
     const waiting = this.waiting.get(key) ?? [];
     const batch: QueuedRequest[] = [];
+    let valueBytes: number | undefined;
+    let patchedBytes = 0;
     for (let next = waiting[0]; next !== undefined; next = waiting[0]) {
       // If this node was paused, the request's timer may not have fired yet (rule no-late-writes).
       if (next.deadlineMs <= nowMs) next.expire();
       const [first = next] = batch;
       const canShareRound = next.task.level === first.task.level && !(first.isAlone || next.isAlone);
-      if (!next.isDone && batch.length > 0 && (!canShareRound || batch.length === ROUND_MAX)) break;
+      const isFull = batch.length === ROUND_MAX || patchedBytes >= ROUND_PATCH_BYTES;
+      if (!next.isDone && batch.length > 0 && (!canShareRound || isFull)) break;
       waiting.shift();
-      if (!next.isDone) batch.push(next);
+      if (next.isDone) continue;
+      batch.push(next);
+      const change = next.task.write?.change;
+      if (change?.kind !== 'update' || change.isPatch !== true || waiting.length === 0) continue;
+      // Each patch may add its text to the value.
+      valueBytes = (valueBytes ?? this.storedBytes(next.task)) + change.input.length;
+      patchedBytes += valueBytes;
     }
     return batch;
+  }
+
+  /** The round itself reports a record that cannot be read. */
+  private storedBytes({ partition, key }: LinearizableKey): number {
+    try {
+      return this.store.read(partition, key)?.length ?? 0;
+    } catch (error) {
+      if (error instanceof StoreError) return ROUND_PATCH_BYTES;
+      throw error;
+    }
   }
 }
 

@@ -6,14 +6,14 @@ import type { CoordinatorDeps } from '../../../coordinator/coordinator-deps.ts';
 import { sameDot } from '../../../core/causality/dot.ts';
 import { type ObjectKey, objectKey } from '../../../core/ids.ts';
 import type { Operate } from '../../../core/key-change.ts';
-import { COUNTER_TYPE, countIn, type IncrementSettings, IncrementUpdate } from '../paxos/increment-update.ts';
+import { COUNTER_TYPE, countIn, IncrementUpdate, type UpdateSettings } from '../paxos/increment-update.ts';
 import { OutOfBounds } from './precondition-failed.ts';
 
 const REFUSED = { outcome: 'not_applied', retryable: false } as const;
 
-export interface CounterDeps extends CoordinatorDeps, Pick<IncrementSettings, 'checksum32'> {}
+export interface CounterDeps extends CoordinatorDeps, Pick<UpdateSettings, 'checksum32'> {}
 
-export const incrementSettings = ({ checksum32, replicas }: CounterDeps, key: ObjectKey): IncrementSettings => ({
+export const updateSettings = ({ checksum32, replicas }: CounterDeps, key: ObjectKey): UpdateSettings => ({
   checksum32,
   valueBytesMax: replicas.capacity.valueBytesOf(key),
 });
@@ -24,7 +24,7 @@ export function incrementOf(deps: CounterDeps, bucket: string, key: string, chan
   const [step] = operation.steps;
   if (operation.type !== 'counter' || step?.kind !== 'increment')
     throw new StoreError('wrong-type', `${bucket} is linearizable: sets and maps need another bucket`, REFUSED);
-  const settings = incrementSettings(deps, objectKey(bucket, key));
+  const settings = updateSettings(deps, objectKey(bucket, key));
   return new IncrementUpdate(settings, step.by, bounds?.min, bounds?.max, keepsTtl);
 }
 

@@ -34,13 +34,15 @@ import { mayBeChosenLater } from '../paxos/acceptor.ts';
 import { IncrementUpdate } from '../paxos/increment-update.ts';
 import { type LinearizableWrite, lastWriteOf, receiptOf } from '../paxos/linearizable-write.ts';
 import { leaseEnded } from '../paxos/page-lease.ts';
+import { PatchUpdate } from '../paxos/patch-update.ts';
 import { TOUCHED } from '../paxos/touch-update.ts';
 import type { FastReadMachine } from '../proposer/fast-read-machine.ts';
 import { acceptsOneOwner, type LinearizableKey, type LinearizableOutcome } from '../proposer/key-queues.ts';
 import { fastRead } from '../proposer/paxos-round.ts';
 import type { ProposalStorage } from '../proposer/proposal-storage.ts';
-import { type CounterDeps, counterAfter, incrementOf, refusalOf } from './counters.ts';
+import { counterAfter, incrementOf, refusalOf } from './counters.ts';
 import { AttemptChannel } from './forwarded-tasks.ts';
+import { type PatchDeps, patchOf, patchRefusal, withPatchedValue } from './patches.ts';
 import { PreconditionFailed } from './precondition-failed.ts';
 import type { ProposerDeps } from './proposers.ts';
 import { RequestMachine, type RequestMessage, type RequestReply, type RequestResult } from './request-machine.ts';
@@ -57,7 +59,7 @@ export interface CollectionValues extends Pick<ProposalStorage, 'pagesOf'> {
   canTouch(value: CurrentValue, pages: PageSource | undefined): boolean;
 }
 
-export interface LinearizableDeps extends ProposerDeps, Pick<CounterDeps, 'checksum32'> {
+export interface LinearizableDeps extends ProposerDeps, Pick<PatchDeps, 'checksum32' | 'folder'> {
   readonly newIdempotencyKey: () => string;
   /** The node's size limit of one value. */
   readonly valueBytes: number;
@@ -143,6 +145,11 @@ export async function writeLinearizable(
     const shown = counterAfter(result.written, receiptOf(current, write)?.sum, found);
     return shown === undefined ? result : { ...result, written: shown, siblings: [shown] };
   }
+  if (change instanceof PatchUpdate) {
+    if (verdict === 'unneeded') throw patchRefusal(outcome);
+    const result = resultOfReceipt(write, outcome);
+    return returnValue ? withPatchedValue(result, found) : result;
+  }
   if (change.kind === 'update') {
     const { reply } = outcome;
     const shortReply = reply === undefined ? (receiptOf(current, write)?.tag ?? 0) : 0;
@@ -154,7 +161,9 @@ export async function writeLinearizable(
   return returnValue ? { ...result, siblings: [returned] } : result;
 }
 
-function changeOf(deps: LinearizableDeps, { bucket, key, change }: WriteRequest): LinearizableWrite['change'] {
+function changeOf(deps: LinearizableDeps, request: WriteRequest): LinearizableWrite['change'] {
+  const { bucket, key, change } = request;
+  if (change.kind === 'patch') return patchOf(deps, request, change);
   if (change.kind !== 'operate') return change.kind === 'touch' ? deps.touch : change;
   return incrementOf(deps, bucket, key, change);
 }

@@ -1,0 +1,46 @@
+/** Patches of JSON values, at the node that receives their requests. */
+
+import { StoreError } from '../../../contracts/errors.ts';
+import type { SiblingView, WriteRequest, WriteResult } from '../../../coordinator/api.ts';
+import { requireView } from '../../../coordinator/coordinator-deps.ts';
+import { sameDot } from '../../../core/causality/dot.ts';
+import { membersBefore } from '../../../core/cluster/member-status.ts';
+import { objectKey } from '../../../core/ids.ts';
+import { invariant } from '../../../core/invariant.ts';
+import type { Patch } from '../../../core/patches/patch.ts';
+import type { DataFolder } from '../../../membership/joining/data-folder.ts';
+import { LATEST_FORMAT_FROM } from '../../../rpc/protocol.ts';
+import { PatchUpdate, readRefusal } from '../paxos/patch-update.ts';
+import type { LinearizableOutcome } from '../proposer/key-queues.ts';
+import { type CounterDeps, updateSettings } from './counters.ts';
+
+const REFUSED = { outcome: 'not_applied', retryable: false } as const;
+
+export interface PatchDeps extends CounterDeps {
+  readonly folder: Pick<DataFolder, 'hasLatestFormat'>;
+}
+
+/** Errors: conflict, while a member may run a release whose proposer would take the patch for Redis commands. */
+export function patchOf(deps: PatchDeps, { bucket, key, ttlMs }: WriteRequest, patch: Patch): PatchUpdate {
+  if (deps.folder.hasLatestFormat)
+    return new PatchUpdate(updateSettings(deps, objectKey(bucket, key)), patch, ttlMs === undefined);
+  const older = membersBefore(requireView(deps).state, LATEST_FORMAT_FROM.least).join(', ') || 'all members';
+  const detail = `patches need release ${LATEST_FORMAT_FROM.release} on every member: start ${older} with it first`;
+  throw new StoreError('conflict', detail, REFUSED);
+}
+
+/** A retry gets no value if the key has changed since: it must not take that of a later write for its own. */
+export function withPatchedValue(result: WriteResult, found: SiblingView | undefined): WriteResult {
+  const { written } = result;
+  const isOwn = found !== undefined && written !== undefined && sameDot(found.dot, written.dot);
+  return isOwn ? { ...result, written: found, siblings: [found] } : result;
+}
+
+/** The error of a patch that has changed nothing. */
+export function patchRefusal({ reply, quorum }: LinearizableOutcome): StoreError {
+  invariant(reply !== undefined, 'a patch that changes nothing says why');
+  const { code, reason, operation } = readRefusal(reply);
+  const details = { ...REFUSED, epoch: quorum.epoch };
+  if (operation === undefined) return new StoreError(code, reason, details);
+  return new StoreError(code, `operation ${operation}: ${reason}`, { ...details, operation });
+}
