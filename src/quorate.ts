@@ -30,6 +30,7 @@ export type {
   DeleteOptions,
   KeysOptions,
   ListOptions,
+  PatchOptions,
   PostOptions,
   PutOptions,
   ReadOptions,
@@ -56,11 +57,11 @@ export {
   type BatchResult,
   type FailedResult,
   throwIfFailed,
-  type WrittenResult,
 } from './client/many-keys/batch.ts';
 export type { FeedEvent, KeyChange } from './client/many-keys/change-feed.ts';
 export type { ListedEntry, ListPage } from './client/many-keys/listing.ts';
 export type { ChangeFeed } from './client/many-keys/start-feed.ts';
+export type { MergePatch, PatchOperation, PatchResult } from './client/patches.ts';
 export { QuorateClient } from './client/quorate-client.ts';
 export type {
   AnswerFacts,
@@ -72,9 +73,10 @@ export type {
   SiblingsResult,
   ValueResult,
   WriteResult,
+  WrittenResult,
 } from './client/results.ts';
 export type { StoredValue } from './client/stored-value.ts';
-export { UNCHANGED, type UpdateFunction, type UpdateResult } from './client/update-key.ts';
+export { DELETE, UNCHANGED, type UpdateFunction, type UpdateResult } from './client/update-key.ts';
 export type { WriteOutcome } from './contracts/errors.ts';
 export type { Accuracy, BucketUsage, UsageOfBucket } from './coordinator/api.ts';
 export type { QuorumLevel } from './core/quorum/quorum-spec.ts';

@@ -144,6 +144,9 @@ export interface TouchOptions
   readonly r?: QuorumLevel | undefined;
 }
 
+/** The options of `patch` and `merge`. Without `ttl` and `expires`, the value keeps its expiry. */
+export interface PatchOptions extends Omit<PutOptions, 'contentType' | 'meta' | 'ifAbsent' | 'writeR'> {}
+
 /** The options of the read and the write of an update. */
 export interface UpdateOptions
   extends Omit<ReadOptions, 'dot'>,
@@ -238,6 +241,7 @@ const OPTIONS = {
     'writeR',
     ...EVERY_CALL,
   ),
+  patch: namesOf<PatchOptions>()('w', 'pw', 'ttl', 'expires', 'context', 'idempotencyKey', 'ifMatch', ...EVERY_CALL),
   update: namesOf<UpdateOptions>()('r', 'pr', ...OF_WRITE, 'keep', 'attempts', ...EVERY_CALL),
   batch: namesOf<BatchOptions>()('r', 'pr', 'w', 'pw', 'ttl', ...EVERY_CALL),
   touch: namesOf<TouchOptions>()('ttl', 'expires', 'r', 'w', 'pw', 'ifMatch', ...EVERY_CALL),
@@ -310,9 +314,10 @@ export function checkOptions(options: object, kind: keyof typeof OPTIONS, more?:
 const UNSUPPORTED = {
   read: [['ifMatch', 'ifAbsent'], 'a read has no condition'],
   write: [['dot'], 'a write cannot select one sibling'],
+  patch: [['ifAbsent', 'contentType', 'meta', 'dot'], 'a patch changes only the JSON of an existing value'],
   update: [
     ['context', 'ifMatch', 'ifAbsent', 'idempotencyKey', 'dot', 'writeR'],
-    'update sets its own for each attempt: use put',
+    'update sets its own for each attempt: use patch to apply a change once, or put with a condition',
   ],
   batch: [
     ['context', 'ifMatch', 'ifAbsent', 'idempotencyKey', 'dot', 'writeR'],

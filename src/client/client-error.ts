@@ -24,6 +24,8 @@ export interface ProblemFields {
   readonly pending?: readonly string[];
   /** The current value, if a counter would have left its bounds. Missing if the key has none, which counts as 0. */
   readonly present?: { readonly value: string };
+  /** The index of the operation that has made a patch fail. */
+  readonly operation?: number;
   /** From `Retry-After`. */
   readonly retryAfterS?: number;
 }

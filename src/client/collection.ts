@@ -14,7 +14,12 @@ import { encodeValue } from './stored-value.ts';
 export interface Piece {
   /** Names the type, such as `application/vnd.quorate.list+json`. */
   readonly contentType: string;
-  /** As the JSON of a whole collection: an array for a list or set, and an object for a hash or sorted set. */
+  /**
+   * As the JSON of a whole collection: an array for a list or set, and an object for a hash or sorted set.
+   *
+   * JavaScript moves names such as `"17"` to the front of an object, so numeric members of a sorted set lose their order
+   * within a piece. Sort by score again: `Object.entries(members).sort(([, a], [, b]) => a - b)`.
+   */
   readonly members: unknown;
 }
 

@@ -1,6 +1,7 @@
 import type { ClusterView } from '../admin/api.ts';
 import { parseExact, stringifyExact } from '../core/text/exact-json.ts';
 import type { CrdtType } from '../core/versions/version.ts';
+import { PATCH_TYPES } from '../encoding/patch-types.ts';
 import { Bucket } from './bucket.ts';
 import {
   type BatchOptions,
@@ -12,6 +13,7 @@ import {
   type DeleteOptions,
   type KeysOptions,
   type ListOptions,
+  type PatchOptions,
   type PostOptions,
   type PutOptions,
   type ReadOptions,
@@ -60,6 +62,14 @@ import {
 import { linesInOrder, type ScannedPage, scan } from './many-keys/scan.ts';
 import { type ChangeFeed, startFeed } from './many-keys/start-feed.ts';
 import { bucketPath, checkBucketAndKey, collectionPath, keyOfPath, objectPath, typePath } from './object-path.ts';
+import {
+  type MergePatch,
+  type PatchOperation,
+  type PatchResult,
+  patchResult,
+  patchText,
+  type SentPatch,
+} from './patches.ts';
 import { type Credentials, credentialsOf } from './requests/credentials.ts';
 import { Hedging } from './requests/hedging.ts';
 import { badResponse, documentOf, type NodeResponse, problemOf, writeProblemOf } from './requests/response.ts';
@@ -219,8 +229,47 @@ export class QuorateClient extends ClusterAdmin {
   }
 
   /**
+   * Changes parts of a JSON value in a linearizable bucket: all operations or none, and once, however often it is retried.
+   * Errors: `patch-failed`, with the index of the operation in `problem.operation`; `not-found`; `wrong-type`.
+   * @example
+   * await client.patch('players', 'ada', [
+   *   { op: 'increment', path: '/gold', value: -30, min: 0 },
+   *   { op: 'add', path: '/items/-', value: 'sword' },
+   * ]);
+   */
+  patch(
+    bucket: string,
+    key: string,
+    operations: readonly PatchOperation[],
+    options: PatchOptions = {},
+  ): Promise<PatchResult> {
+    return this.sendPatch(bucket, key, { op: 'patch', patch: operations }, options);
+  }
+
+  /**
+   * Sets fields of a JSON value, and removes those that are null. Otherwise like {@link patch}.
+   * @example await client.merge<Player>('players', 'ada', { name: 'Ada', title: null });
+   */
+  merge<Document extends object = object>(
+    bucket: string,
+    key: string,
+    fields: NoInfer<MergePatch<Document>>,
+    options: PatchOptions = {},
+  ): Promise<PatchResult> {
+    return this.sendPatch(bucket, key, { op: 'merge', patch: fields }, options);
+  }
+
+  private async sendPatch(bucket: string, key: string, sent: SentPatch, options: PatchOptions): Promise<PatchResult> {
+    checkCall(options, 'patch');
+    const [target, body] = [targetOf(bucket, key), Buffer.from(patchText(sent))];
+    const call = { ...options, r: undefined, meta: undefined, contentType: PATCH_TYPES[sent.op] };
+    const send = (name: WriteId) => this.calls.write('PATCH', target, { ...call, ...name }, { body }, true);
+    return patchResult(await writeOnce(send, options.idempotencyKey), `${bucket}/${key}`);
+  }
+
+  /**
    * Read-modify-write: reads a key, and writes what `next` returns for its values: none, one, or siblings to be merged.
-   * Returning nothing deletes the key; returning `UNCHANGED` writes nothing. After a concurrent write, `next` is called
+   * Returning `DELETE` deletes the key; returning `UNCHANGED` writes nothing. After a concurrent write, `next` is called
    * again with all present values. In an ordinary bucket these include its own result, so it must be idempotent.
    *
    * Returns what is stored in the end. Errors: `conflict` if there was a concurrent write in each attempt.

@@ -1,6 +1,7 @@
 import { types } from 'node:util';
 import { messageOf } from '../contracts/errors.ts';
 import { isWellFormed } from '../core/bytes.ts';
+import { invariant } from '../core/invariant.ts';
 import { ExactNumber, stringifyExact } from '../core/text/exact-json.ts';
 import { badArgument, ClientError } from './client-error.ts';
 
@@ -42,6 +43,13 @@ export function encodeValue(value: unknown): EncodedValue {
   } catch (cause) {
     throw badArgument('bad-body', 'Bad value', messageOf(cause), { cause });
   }
+}
+
+/** Errors: those of {@link encodeValue}. */
+export function encodeJson(json: unknown): Uint8Array {
+  const encoded = encodeValue({ json });
+  invariant(hasBytes(encoded), 'a document is encoded at once');
+  return encoded.body;
 }
 
 export function hasBytes(encoded: EncodedValue): encoded is EncodedBytes {

@@ -11,8 +11,11 @@ import type { UpdateQueues } from './update-queues.ts';
 /** What the function of an update returns to leave the key as it is. */
 export const UNCHANGED: unique symbol = Symbol.for('quorate.unchanged');
 
-/** Undefined deletes the key. */
-export type NextValue = StoredValue | undefined | typeof UNCHANGED;
+/** What the function of an update returns to delete the key. */
+export const DELETE: unique symbol = Symbol.for('quorate.delete');
+
+/** Undefined deletes the key too, with a warning. */
+export type NextValue = StoredValue | typeof DELETE | typeof UNCHANGED | undefined;
 
 export type UpdateFunction = (values: readonly Content[]) => NextValue | Promise<NextValue>;
 
@@ -86,8 +89,10 @@ async function runRounds(next: UpdateFunction, calls: UpdateCalls, lineUp: () =>
       await lineUp();
       return calls.read();
     };
-    const value = await next(valuesOf(read));
+    const returned = await next(valuesOf(read));
+    const value = returned === DELETE ? undefined : returned;
     if (value === UNCHANGED || (value === undefined && read.kind === 'missing')) return read;
+    if (returned === undefined) warnOfDelete();
     const write = (name: WriteId): Promise<ReadResult> => calls.write(value, read, name);
     if (isOfLinearizable(read.context)) {
       const written = await compareAndSet(write, read.context);
@@ -110,6 +115,19 @@ async function runRounds(next: UpdateFunction, calls: UpdateCalls, lineUp: () =>
     if (read.kind === 'missing') return read;
     if (isLast) throw contended(round + 1);
   }
+}
+
+let hasWarned = false;
+
+/** A bare `return` looks as if it left the key as it is. */
+function warnOfDelete(): void {
+  if (hasWarned) return;
+  hasWarned = true;
+  const advice = 'Return DELETE if that is intended, or UNCHANGED to keep the value.';
+  process.emitWarning(
+    `The function of an update has returned undefined, which deletes the key. ${advice}`,
+    'QuorateWarning',
+  );
 }
 
 /**
@@ -136,7 +154,7 @@ const isUnavailable = ({ code, problem: { status = 0 } }: ClientError): boolean 
   status >= 500 || code === 'no-answer' || code === 'unreachable';
 
 function contended(attempts: number): ClientError {
-  const advice = 'Try again, raise the option attempts, or use client.counter for a number';
+  const advice = 'Try again, raise the option attempts, or use client.patch or client.counter';
   const detail = `others wrote to the key during each of ${attempts} attempts. ${advice}`;
   return new ClientError({ code: 'conflict', title: 'Too many concurrent writes', detail, retryable: true });
 }

@@ -2,7 +2,7 @@ import { afterEach, describe, expect, expectTypeOf, it, onTestFinished, vi } fro
 import { type CannedAnswer, CannedServer, problem } from '../../test/support/canned-server.ts';
 import { QuorateClient } from './quorate-client.ts';
 import type { ReadResult } from './results.ts';
-import { UNCHANGED } from './update-key.ts';
+import { DELETE, UNCHANGED } from './update-key.ts';
 
 const VALUE = { status: 200, headers: { etag: '"a"', 'quorate-fence': '1', 'quorate-quorum': 'r=2/2' }, body: '1' };
 const MISSING = problem(404, 'not-found', 'Not found', 'no value');
@@ -20,6 +20,18 @@ async function start(write: (count: number) => CannedAnswer, read: CannedAnswer 
   onTestFinished(() => node.stop());
   return { client: new QuorateClient([node.address]), writes };
 }
+
+it('deletes with DELETE, and warns once when undefined deletes a value', async () => {
+  const warnings = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  onTestFinished(() => warnings.mockRestore());
+  await (await start(() => VALUE, MISSING)).client.update('b', 'k', () => undefined);
+  const { client, writes } = await start(() => ({ status: 204, headers: { 'quorate-quorum': 'w=2/2' } }));
+  expect(await client.update('b', 'k', () => DELETE)).toMatchObject({ kind: 'missing' });
+  expect(warnings).not.toHaveBeenCalled();
+  for (const _ of [1, 2]) await client.update('b', 'k', () => undefined);
+  expect(writes()).toHaveLength(3);
+  expect(warnings.mock.calls).toEqual([[expect.stringContaining('Return DELETE'), 'QuorateWarning']]);
+});
 
 describe('a 412 after an unknown outcome', () => {
   it('lets an update of a value go on', async () => {

@@ -16,6 +16,7 @@ import { badOption, ClientError } from '../client-error.ts';
 import { contextOf, optionsFor, sentConditions, valueContext } from '../conditions.ts';
 import { definedFields } from '../defined-fields.ts';
 import { checkBucketAndKey } from '../object-path.ts';
+import { patchText, type SentPatch } from '../patches.ts';
 import {
   badResponse,
   detailsIn,
@@ -31,6 +32,7 @@ import {
   type ReadResult,
   siblingOf,
   type WriteResult,
+  type WrittenResult,
   withContent,
   withoutContent,
 } from '../results.ts';
@@ -47,7 +49,8 @@ export type BatchItem =
       KeepTtlOption & { readonly op: 'update'; readonly key: string } & Omit<
         VersionOptions,
         'contentType' | 'meta' | 'ifMatch' | 'ifAbsent'
-      >);
+      >)
+  | (SentPatch & { readonly key: string } & Omit<VersionOptions, 'contentType' | 'meta' | 'ifAbsent' | 'writeR'>);
 
 /** The change of a CRDT, in the server's form: `{ increment: 5 }`. */
 interface CrdtOperation {
@@ -65,10 +68,6 @@ type VersionOptions = Pick<
  * thrown.
  */
 export type BatchResult = ReadResult | WrittenResult | FailedResult;
-
-export interface WrittenResult extends WriteResult {
-  readonly kind: 'written';
-}
 
 export interface FailedResult {
   readonly kind: 'failed';
@@ -97,6 +96,7 @@ export interface SentItem extends Partial<CrdtOperation>, Pick<VersionOptions, '
   readonly key: string;
   /** Missing in a put whose bytes are read later, such as a `Blob`: it cannot be in a batch. */
   readonly value?: Uint8Array;
+  readonly patch?: string;
 }
 
 /** The fields of all kinds of items: programs may convert one kind into another. */
@@ -106,6 +106,7 @@ const ITEM_FIELDS = namesOf<BatchItem>()(
   'value',
   'type',
   'operation',
+  'patch',
   'ifMatch',
   'ifAbsent',
   'context',
@@ -118,16 +119,24 @@ const ITEM_FIELDS = namesOf<BatchItem>()(
   'writeR',
 );
 
-const OPS = Object.keys({ get: true, put: true, delete: true, update: true } satisfies Record<BatchItem['op'], true>);
+const CALL_OF = {
+  get: 'read',
+  put: 'write',
+  delete: 'write',
+  update: 'write',
+  patch: 'patch',
+  merge: 'patch',
+} as const satisfies Record<BatchItem['op'], string>;
+const OPS = Object.keys(CALL_OF);
 
 /** Errors: {@link ClientError} `bad-parameter` if it is not a list of items, or a field is unknown. */
 export function checkItems(items: readonly BatchItem[]): void {
   if (!Array.isArray(items)) throw badOption(`expected a list of items, not ${typeof items}`);
-  for (const item of items) {
+  for (const item of items as readonly (BatchItem & KeepTtlOption)[]) {
     rejectUnknown(item, ITEM_FIELDS, RESULT_FIELDS);
     if (!OPS.includes(item.op)) throw badOption(`op: expected ${OPS.join(', ')}, not ${String(item.op)}`);
     if (item.keepTtl && item.op !== 'update') throw badOption('keepTtl: expected it only with an increment');
-    checkConditions(item, item.op === 'get' ? 'read' : 'write');
+    checkConditions(item, CALL_OF[item.op]);
   }
 }
 
@@ -138,6 +147,7 @@ export function sentItem(bucket: string, item: BatchItem): SentItem | Promise<Se
   if (op === 'get') return { op, key };
   if (op === 'delete') return deleteItem(key, item);
   if (op === 'update') return updateItem(key, item, item);
+  if (op !== 'put') return patchItem(key, item);
   const encoded = encodeValue(item.value);
   const put = (bytes: EncodedBytes): SentItem => putItem(key, bytes, optionsFor(`${bucket}/${key}`, item));
   return hasBytes(encoded) ? put(encoded) : bytesOf(encoded).then(put);
@@ -154,6 +164,11 @@ export function updateItem(
 ): SentItem {
   const expiry = definedFields({ ttl: options.ttl, expires: expiryIn(options), keepttl: options.keepTtl || undefined });
   return { op: 'update', key, type, operation, ...writeFields(options), ...expiry };
+}
+
+function patchItem(key: string, item: SentPatch & VersionOptions): SentItem {
+  const expiry = definedFields({ ttl: item.ttl, expires: expiryIn(item) });
+  return { op: item.op, key, patch: patchText(item), ...writeFields(item), ...expiry };
 }
 
 export function putItem(key: string, { body: value, contentType }: EncodedBytes, options: VersionOptions): SentItem {
@@ -200,10 +215,16 @@ export function batchResults(
   if (!Array.isArray(results) || results.length !== items.length)
     throw badResponse(response, 'not exactly one result for each item');
   const facts = factsOf(response);
-  return items.map(({ key }, index) => resultOf(fieldsOf(results[index]), facts, response, `${bucket}/${key}`));
+  return items.map(({ op, key }, index) => resultOf(op, fieldsOf(results[index]), facts, response, `${bucket}/${key}`));
 }
 
-function resultOf(fields: Fields, facts: WriteResult['facts'], response: NodeResponse, path: string): BatchResult {
+function resultOf(
+  op: SentItem['op'],
+  fields: Fields,
+  facts: WriteResult['facts'],
+  response: NodeResponse,
+  path: string,
+): BatchResult {
   const { status, siblings, lastModified, expires } = fields;
   const context = contextOf(fields.context, fields.etag);
   const { etag, fence } = fields;
@@ -229,7 +250,7 @@ function resultOf(fields: Fields, facts: WriteResult['facts'], response: NodeRes
   const { code, detail, outcome } = problem;
   if (typeof status !== 'number' || typeof code !== 'string')
     throw badResponse(response, 'an item without status or code');
-  if (code === 'not-found') return withoutContent({ kind: 'missing', ...common }, path);
+  if (code === 'not-found' && op === 'get') return withoutContent({ kind: 'missing', ...common }, path);
   const title = `${code.charAt(0).toUpperCase()}${code.slice(1).replaceAll('-', ' ')}`;
   const details = { ...definedFields({ outcome: outcomeOf(outcome) }), ...detailsIn(problem) };
   const error = new ClientError({ code, title, detail: String(detail ?? ''), status, ...details });

@@ -63,11 +63,13 @@ export function describedProblem(fields: Fields, response: NodeResponse): Client
 }
 
 /** The details that an item of a batch has too. */
-export function detailsIn({ failed, pending, present }: Fields): Pick<ProblemFields, 'failed' | 'pending' | 'present'> {
+export function detailsIn(fields: Fields): Pick<ProblemFields, 'failed' | 'pending' | 'present' | 'operation'> {
+  const { failed, pending, present, operation } = fields;
   const { value } = fieldsOf(present);
   return definedFields({
     pending: Array.isArray(pending) ? pending.map(String) : undefined,
     failed: Array.isArray(failed) ? failed.map(failureOf) : undefined,
+    operation: typeof operation === 'number' ? operation : undefined,
     present: typeof value === 'string' ? { value } : undefined,
   });
 }

@@ -11,7 +11,7 @@ beforeAll(async () => {
   cluster = await RealCluster.create({ nodes: 3 });
   await cluster.start();
   client = new QuorateClient([cluster.url('n1')]);
-  for (const name of ['stock', 'inventory', 'seats', 'holds', 'numbers', 'limits'])
+  for (const name of ['stock', 'inventory', 'seats', 'holds', 'numbers', 'limits', 'players'])
     await client.bucket(name).configure({ conflict: 'linearizable' });
 });
 afterAll(() => cluster.remove());
@@ -186,7 +186,25 @@ describe('a rate limit', () => {
   });
 });
 
+it('a leaderboard has the best score of each player', async () => {
+  const { record, top } = recipe('board');
+  const results = Object.entries({ ada: [9, 100], bob: [20, 99, 99], 17: [30], eve: [5] });
+  await Promise.all(results.flatMap(([player, scores]) => scores.map((score) => record('chess', player, score))));
+  await record('chess960', 'eve', 1000);
+  expect((await top('chess', 3)).join(' ')).toBe('ada,100 bob,99 17,30');
+});
+
 describe('after a crash', () => {
+  it('a repeated purchase is paid once', async () => {
+    await client.put('players', 'ada', { json: { state: 'active', gold: 50, items: [] } });
+    await expect(recipe('shop', 1).buy('ada', 'sword', 30, 'a')).rejects.toThrow('crash');
+    const { buy } = recipe('shop');
+    expect([await buy('ada', 'sword', 30, 'a'), await buy('ada', 'axe', 30, 'b')]).toEqual(['bought', 'too expensive']);
+    await client.merge('players', 'ada', { state: 'banned' });
+    expect(await buy('ada', 'cup', 1, 'c')).toBe('not active');
+    expect(await jsonAt('players', 'ada')).toEqual({ state: 'banned', gold: 20, items: ['sword'] });
+  });
+
   it('a repeated request gets its own sequential number', async () => {
     await expect(recipe('numbers', 1).nextNumber('invoices', 'a')).rejects.toThrow('crash');
     const { nextNumber } = recipe('numbers');

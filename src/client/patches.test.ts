@@ -1,0 +1,47 @@
+import { expect, expectTypeOf, it, onTestFinished } from 'vitest';
+import { type CannedAnswer, CannedServer, problem } from '../../test/support/canned-server.ts';
+import type { MergePatch } from './patches.ts';
+import { QuorateClient } from './quorate-client.ts';
+
+const WRITTEN = { status: 204, headers: { etag: '"a"', 'quorate-fence': '1', 'quorate-quorum': 'w=2/2' } };
+const UNKNOWN = problem(504, 'quorum-not-met', 'Quorum not met', 'too few');
+
+async function start(...answers: readonly CannedAnswer[]) {
+  const node: CannedServer = await CannedServer.start(() => answers[node.requests.length - 1] ?? answers.at(-1));
+  onTestFinished(() => node.stop());
+  return { client: new QuorateClient([node.address]), requests: node.requests };
+}
+
+it('is retried with its key, and does not read the value that the retry lacks', async () => {
+  const { client, requests } = await start(UNKNOWN, WRITTEN);
+  expect(await client.merge('b', 'k', { a: 1 })).toMatchObject({ kind: 'written', etag: '"a"', fence: 1 });
+  expect(requests.map(({ method }) => method)).toEqual(['PATCH', 'PATCH']);
+  expect(requests[1]?.headers['idempotency-key']).toBe(requests[0]?.headers['idempotency-key'] ?? 'one');
+});
+
+it.each([problem(409, 'patch-failed', 'Failed', 'operation 0'), problem(404, 'not-found', 'Not found', 'no value')])(
+  'has an unknown outcome if a refusal follows an unknown attempt',
+  async (refusal) => {
+    const { client } = await start(UNKNOWN, refusal);
+    await expect(client.patch('b', 'k', [])).rejects.toMatchObject({ outcome: 'unknown' });
+  },
+);
+
+it.each<[string, (client: QuorateClient) => Promise<unknown>]>([
+  ['merge: expected an object', (client) => client.merge('b', 'k', [{ op: 'remove', path: '/a' }])],
+  ['merge: expected an object', (client) => client.merge('b', 'k', new Date())],
+  ['patch: expected a list', (client) => client.patch('b', 'k', { a: 1 })],
+  ['JSON cannot express NaN', (client) => client.merge('b', 'k', { a: Number.NaN })],
+  ['meta: expected none', (client) => client.merge('b', 'k', {}, { meta: { by: 'ann' } })],
+  ['use patch', (client) => client.update('b', 'k', () => 1, { idempotencyKey: 'a' })],
+])('sends nothing, and says: %s', async (message, call) => {
+  const { client, requests } = await start(WRITTEN);
+  await expect(call(client)).rejects.toThrow(message);
+  expect(requests).toEqual([]);
+});
+
+it('types the fields of a merge', () => {
+  type Changes = MergePatch<{ name: string; home: { city: string; zip: number }; items: string[] }>;
+  expectTypeOf({ name: null, home: { zip: 1 }, items: ['a'] }).toExtend<Changes>();
+  expectTypeOf({ home: { zip: 'a' } }).not.toExtend<Changes>();
+});
