@@ -20,6 +20,7 @@ import {
   type SettingsOutput,
   settingsRegister,
 } from '../linearizability/model.ts';
+import { patchedDocument } from '../linearizability/patched-document.ts';
 import { simplified } from '../linearizability/simplified-history.ts';
 import type { Simulation } from '../simulation.ts';
 import type { RegisterCall } from '../workloads/clients.ts';
@@ -82,11 +83,8 @@ type Asked = Operation<RegisterInput, RegisterOutput>;
 /** Reads and writes of each key in a bucket that refuses conflicts are linearizable. */
 export function checkLinearizableKeys(simulation: Simulation): void {
   const { linearizable, tally } = simulation;
-  for (const history of partitionBy(linearizable.counters.history, ({ key }) => key)) {
-    tally.judged('agreement', history.length);
-    const problem = problemOf(boundedCounter, history);
-    if (problem !== undefined) simulation.violated('agreement', `${history[0]?.key}: ${problem}`);
-  }
+  checkEachKey(simulation, boundedCounter, linearizable.counters.history);
+  checkEachKey(simulation, patchedDocument, linearizable.documents.history);
   for (const history of linearizable.histories) {
     tally.judged('agreement', history.length);
     const problem = problemOfKey(history);
@@ -98,6 +96,18 @@ export function checkLinearizableKeys(simulation: Simulation): void {
       'agreement',
       `${history[0]?.key}: ${problem}`,
     );
+  }
+}
+
+function checkEachKey<S extends Defined, I, O extends Defined>(
+  simulation: Simulation,
+  model: Model<S, I, O>,
+  operations: readonly (Operation<I, O> & { readonly key: string })[],
+): void {
+  for (const history of partitionBy(operations, ({ key }) => key)) {
+    simulation.tally.judged('agreement', history.length);
+    const problem = problemOf(model, history);
+    if (problem !== undefined) simulation.violated('agreement', `${history[0]?.key}: ${problem}`);
   }
 }
 

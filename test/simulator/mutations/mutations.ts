@@ -17,6 +17,7 @@ import { OUTAGE_MUTATIONS } from './outage-mutations.ts';
 import { OWNERSHIP_MUTATIONS } from './ownership-mutations.ts';
 import { PAGE_MUTATIONS } from './page-mutations.ts';
 import { PARTITION_KEY_MUTATIONS } from './partition-key-mutations.ts';
+import { PATCH_MUTATIONS } from './patch-mutations.ts';
 import { PAXOS_MUTATIONS } from './paxos-mutations.ts';
 import { PROPERTY_MUTATIONS } from './property-mutations.ts';
 import { RACE_MUTATIONS } from './race-mutations.ts';
@@ -49,6 +50,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...OWNERSHIP_MUTATIONS,
   ...RAFT_MUTATIONS,
   ...PAXOS_MUTATIONS,
+  ...PATCH_MUTATIONS,
   ...PAGE_MUTATIONS,
   ...REDIS_MUTATIONS,
   ...BACKUP_MUTATIONS,

@@ -2,6 +2,7 @@ import { withBackups } from '../workloads/backups/backup-plan.ts';
 import { drawIncrements } from '../workloads/bounded-counters.ts';
 import { drawWaves, withSteadyClocks } from '../workloads/churn.ts';
 import { drawLinearizableOperations } from '../workloads/linearizable-keys.ts';
+import { drawDocumentCalls } from '../workloads/patched-documents.ts';
 import { withRedis } from '../workloads/redis/redis-plan.ts';
 import { withAdministration } from '../workloads/settings/admin-plan.ts';
 import { withDeletions } from '../workloads/settings/deletion-plan.ts';
@@ -46,6 +47,7 @@ const WORKLOADS: Additions = {
     agreedOperations: drawLinearizableOperations(plan),
     increments: drawIncrements(plan),
   }),
+  patches: (plan) => ({ ...plan, documentCalls: drawDocumentCalls(plan) }),
   churn: (plan) => ({ ...plan, shape: withSteadyClocks(plan.shape), waves: drawWaves(plan) }),
 };
 

@@ -5,6 +5,7 @@ import type { BackupRound } from '../workloads/backups/backup-plan.ts';
 import type { Increment } from '../workloads/bounded-counters.ts';
 import type { Wave } from '../workloads/churn.ts';
 import type { LinearizableOperation } from '../workloads/linearizable-keys.ts';
+import type { DocumentCall } from '../workloads/patched-documents.ts';
 import type { RacingOperation } from '../workloads/racing-clients.ts';
 import type { RedisOperation } from '../workloads/redis/redis-plan.ts';
 import type { RetriedOperation } from '../workloads/retries/calls.ts';
@@ -47,6 +48,8 @@ export interface Plan {
   readonly agreedOperations?: readonly LinearizableOperation[];
   /** Of counters in the same bucket. */
   readonly increments?: readonly Increment[];
+  /** Of JSON documents in the same bucket. */
+  readonly documentCalls?: readonly DocumentCall[];
   /** Requests for large Redis collections. Left out: none. */
   readonly collectionOperations?: readonly CollectionOperation[];
   /** The `quotaBytes` of their bucket. */

@@ -19,6 +19,7 @@ const WORKLOADS = {
   'special-buckets': 0.3,
   crdts: 0.25,
   linearizable: 0.4,
+  patches: 0.2,
   redis: 0.2,
   /** Long chains of writes that pass on their contexts, and whose coordinator is lost. */
   chains: 0.06,

@@ -1,4 +1,5 @@
 import { StoreError } from '../../../src/contracts/errors.ts';
+import type { WriteResult } from '../../../src/coordinator/api.ts';
 import { type Dot, formatDot } from '../../../src/core/causality/dot.ts';
 import type { Condition } from '../../../src/core/condition.ts';
 import { keyOf, type ObjectKey } from '../../../src/core/ids.ts';
@@ -27,6 +28,7 @@ import { Dice } from '../world/chance.ts';
 import type { Minted, MintedChange } from '../world/observed-store.ts';
 import { LABEL } from '../world/world.ts';
 import { BoundedCounters } from './bounded-counters.ts';
+import { PatchedDocuments } from './patched-documents.ts';
 import { batchesOf, type Send, sendAlone, sendTogether } from './sending.ts';
 import type { Workload } from './workload.ts';
 
@@ -125,14 +127,17 @@ export class LinearizableKeys implements Workload {
   private readonly written = new Map<string, Seen>();
   private moment = 0;
   readonly counters: BoundedCounters;
+  readonly documents: PatchedDocuments;
 
   constructor(
     private readonly simulation: Simulation,
     readonly operations: readonly LinearizableOperation[],
   ) {
-    this.counters = new BoundedCounters(simulation, (key, { written, quorum }) => {
+    const onAcknowledged = (key: string, { written, quorum }: WriteResult): void => {
       if (written !== undefined) simulation.copies.acknowledged(this.storedFor(key, written.dot), quorum);
-    });
+    };
+    this.counters = new BoundedCounters(simulation, onAcknowledged);
+    this.documents = new PatchedDocuments(simulation, onAcknowledged);
   }
 
   /** By key. A write that is known not to have been carried out is left out, so that the check fails if it was. */
@@ -149,13 +154,14 @@ export class LinearizableKeys implements Workload {
   }
 
   begin(): void {
-    if (this.operations.length === 0) return;
-    const { world, tally } = this.simulation;
+    const { plan, world, tally } = this.simulation;
+    if (this.operations.length === 0 && plan.documentCalls === undefined) return;
     const api = this.simulation.machine(0).node?.api;
     api?.putBucket(this.bucket, { conflict: 'refuse' }, SETUP_MS).then(
       () => {
         tally.note('a bucket refuses conflicts');
         this.counters.begin(this.bucket);
+        this.documents.begin(this.bucket);
         for (const batch of batchesOf(this.operations))
           world.schedule(batch[0].atMs, LABEL.operation, () => {
             if (batch.length === 1) return this.run(batch[0]);
