@@ -14,6 +14,8 @@ it.each([
   ['batches', 'Quorate', '"op":"put"', 1000],
   ['puts', 'Quorate', 'PUT of 100 bytes', 1],
   ['large', 'Quorate', 'PUT of 1000000 bytes', 1],
+  ['patches', 'Quorate', 'PATCH of', 1],
+  ['patch-batches', 'Quorate', '"op":"patch"', 100],
   ['pages', 'etcd', '"limit":1000,"serializable":false', 1],
   ['batches', 'etcd', '"request_put"', 1000],
 ] as const)('a greedy client sends %s to %s, and counts a 429 once', async (kind, store, part, times) => {

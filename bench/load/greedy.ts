@@ -1,6 +1,7 @@
 /** Clients that take all that they can get. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { inBatches } from '../stores/batches.ts';
+import { DOCUMENTS, patchedDocuments } from '../stores/documents.ts';
 import type { Store } from '../stores/store.ts';
 import type { Load } from './measure.ts';
 import { PUT } from './operations.ts';
@@ -10,10 +11,18 @@ const BACKOFF_MS = 100;
 
 /** In the order of measurement. Large values come last, because they replace the values that listings read. */
 export const GREEDY_KINDS = ['listings', 'pages', 'batches', 'puts', 'large'] as const;
-export type GreedyKind = (typeof GREEDY_KINDS)[number];
+/** etcd has nothing like them. */
+export const PATCH_KINDS = ['patches', 'patch-batches'] as const;
+export type GreedyKind = (typeof GREEDY_KINDS | typeof PATCH_KINDS)[number];
 
-/** `limit`: the values in a listing. Without it, the client writes. */
-type Requests = Partial<Load> & { readonly title: string; readonly connections: number; readonly limit?: number };
+interface Requests extends Partial<Load> {
+  readonly title: string;
+  readonly connections: number;
+  /** The values in a listing. Without it, the client writes. */
+  readonly limit?: number;
+  /** The patches in a request. */
+  readonly patches?: number;
+}
 
 export const GREEDY: Readonly<Record<GreedyKind, Requests>> = {
   listings: { title: 'listings of 50 values', connections: 128, limit: 50 },
@@ -21,6 +30,8 @@ export const GREEDY: Readonly<Record<GreedyKind, Requests>> = {
   batches: { title: 'batches of 1,000 puts', connections: 24 },
   puts: { title: 'small puts', connections: 1500 },
   large: { title: 'values of 1 MB', connections: 48, valueBytes: 1e6, keys: 200 },
+  patches: { title: 'patches of 64 KiB values', connections: 128, patches: 1, keys: DOCUMENTS },
+  'patch-batches': { title: 'batches of 100 such patches', connections: 12, patches: 100, keys: DOCUMENTS },
 };
 
 export type GreedyOptions = Pick<Load, 'addresses' | 'keys' | 'valueBytes' | 'timeoutMs'>;
@@ -28,11 +39,10 @@ export type GreedyOptions = Pick<Load, 'addresses' | 'keys' | 'valueBytes' | 'ti
 /** Returns a closed loop against Quorate or etcd, in which a connection pauses only after a 429. */
 export function greedyLoad(kind: GreedyKind, store: Store, options: GreedyOptions): Load {
   const { limit } = GREEDY[kind];
-  const format = store.name === 'etcd' ? 'a transaction' : 'JSON';
   return {
     ...options,
     ...GREEDY[kind],
-    store: kind === 'batches' ? inBatches(store, format, BULK_KEYS, options.keys) : store,
+    store: storeFor(kind, store, options.keys),
     mix: PUT,
     async operate(put, client) {
       const failure = await client.run(limit === undefined ? put : { kind: 'scan', key: put.key, limit });
@@ -40,4 +50,12 @@ export function greedyLoad(kind: GreedyKind, store: Store, options: GreedyOption
       return failure;
     },
   };
+}
+
+function storeFor(kind: GreedyKind, store: Store, keys: number): Store {
+  const { patches } = GREEDY[kind];
+  if (patches !== undefined) return patchedDocuments(store.writes.length, patches);
+  return kind === 'batches'
+    ? inBatches(store, store.name === 'etcd' ? 'a transaction' : 'JSON', BULK_KEYS, keys)
+    : store;
 }

@@ -4,7 +4,7 @@ import { option, seconds as parseSeconds, partOf, positive, several, whole } fro
 import { estimateS, type Runner, type RunnerOptions } from '../command/runner.ts';
 import { scenario } from '../command/scenario.ts';
 import { ownTarget, peerTarget } from '../command/target.ts';
-import { GREEDY_KINDS } from '../load/greedy.ts';
+import { GREEDY_KINDS, PATCH_KINDS } from '../load/greedy.ts';
 import { PUT } from '../load/operations.ts';
 import type { Sample } from '../report/bench-report.ts';
 import { figure } from '../report/series.ts';
@@ -20,7 +20,7 @@ const MEASURED_SHARE = 0.5;
 /** A request that finds no free connection soon is not sent, or the load generator's own backlog would be measured. */
 const GIVE_UP_MS = 100;
 const RATES = ['served/s', '429/s', 'other errors/s', 'not sent/s'];
-const ROWS: readonly Row[] = ['alone', ...GREEDY_KINDS];
+const ROWS: readonly Row[] = ['alone', ...GREEDY_KINDS, ...PATCH_KINDS];
 const PARTS = ['capacity', ...ROWS];
 
 interface Options extends RunnerOptions {

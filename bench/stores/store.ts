@@ -80,7 +80,7 @@ export type Step = 'read' | 'scan' | 'write' | 'write-after';
 export const canScan = ({ dialect }: Store): boolean => dialect?.scan !== undefined;
 
 export interface HttpRequest {
-  readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE';
+  readonly method: 'GET' | 'PUT' | 'POST' | 'PATCH' | 'DELETE';
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
   /** A string is ASCII. */
