@@ -7,7 +7,9 @@ const WRITTEN = { status: 204, headers: { etag: '"a"', 'quorate-fence': '1', 'qu
 const UNKNOWN = problem(504, 'quorum-not-met', 'Quorum not met', 'too few');
 
 async function start(...answers: readonly CannedAnswer[]) {
-  const node: CannedServer = await CannedServer.start(() => answers[node.requests.length - 1] ?? answers.at(-1));
+  const node: CannedServer = await CannedServer.start(
+    () => answers[node.requests.length - 1] ?? answers.at(-1) ?? WRITTEN,
+  );
   onTestFinished(() => node.stop());
   return { client: new QuorateClient([node.address]), requests: node.requests };
 }
@@ -30,10 +32,10 @@ it.each([problem(409, 'patch-failed', 'Failed', 'operation 0'), problem(404, 'no
 it.each<[string, (client: QuorateClient) => Promise<unknown>]>([
   ['merge: expected an object', (client) => client.merge('b', 'k', [{ op: 'remove', path: '/a' }])],
   ['merge: expected an object', (client) => client.merge('b', 'k', new Date())],
-  ['patch: expected a list', (client) => client.patch('b', 'k', { a: 1 })],
+  ['patch: expected a list', (client) => client.patch('b', 'k', { a: 1 } as never)],
   ['JSON cannot express NaN', (client) => client.merge('b', 'k', { a: Number.NaN })],
-  ['meta: expected none', (client) => client.merge('b', 'k', {}, { meta: { by: 'ann' } })],
-  ['use patch', (client) => client.update('b', 'k', () => 1, { idempotencyKey: 'a' })],
+  ['meta: expected none', (client) => client.merge('b', 'k', {}, { meta: { by: 'ann' } } as never)],
+  ['use patch', (client) => client.update('b', 'k', () => 1, { idempotencyKey: 'a' } as never)],
 ])('sends nothing, and says: %s', async (message, call) => {
   const { client, requests } = await start(WRITTEN);
   await expect(call(client)).rejects.toThrow(message);

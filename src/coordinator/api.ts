@@ -26,6 +26,8 @@ export interface KeyApi {
   writeAll(requests: readonly WriteRequest[]): readonly Promise<WriteResult>[];
   /** Errors: bad-parameter (the cursor), not-supported, not-ready, quorum-impossible, deadline-exceeded. */
   list(request: ListKeysRequest): Promise<ListKeysResult>;
+  /** Whether this node has an index of the bucket's keys, so that a listing costs only its page. */
+  isIndexed(bucket: string): boolean;
   /** The first buckets whose names follow `after`. Errors: not-ready, quorum-impossible, deadline-exceeded. */
   listBuckets(after: string, timeoutMs: number): Promise<BucketPage>;
   /** Errors: not-ready. */

@@ -1,4 +1,4 @@
-import { compareKeys, decodedObjectKey, type ObjectKey, objectKey } from './ids.ts';
+import { bucketOf, compareKeys, decodedObjectKey, type ObjectKey, objectKey } from './ids.ts';
 
 /** A half-open range of keys in byte order: `from` is inclusive, `to` exclusive. Neither must exist as a key. */
 export interface KeyRange {
@@ -23,6 +23,12 @@ export function keyRange(bucket: string, { prefix = '', start = '', end }: KeyBo
     from: laterKey(first, objectKey(bucket, start)),
     to: end === undefined ? last : earlierKey(last, objectKey(bucket, end)),
   };
+}
+
+/** Undefined if the range may have keys of several buckets. */
+export function bucketOfRange({ from, to }: KeyRange): string | undefined {
+  const bucket = from.includes('\0') ? bucketOf(from) : undefined;
+  return bucket !== undefined && compareKeys(to, `${bucket}\x01`) <= 0 ? bucket : undefined;
 }
 
 export const laterKey = (a: ObjectKey, b: ObjectKey): ObjectKey => (compareKeys(a, b) < 0 ? b : a);

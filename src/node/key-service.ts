@@ -82,6 +82,10 @@ export class KeyService implements KeyApi {
     }
   }
 
+  isIndexed(bucket: string): boolean {
+    return this.listing.indexes.of(bucket)?.isBuilding === false;
+  }
+
   listBuckets(after: string, timeoutMs: number): Promise<BucketPage> {
     return listBuckets(this.listing, after, timeoutMs);
   }

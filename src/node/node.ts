@@ -74,6 +74,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     expiry: repair.expiry,
     recovery: replica.recovery,
     backups: features.backups,
+    indexes: features.indexes,
     redis: features.redis,
     /** Partitions that this node is fetching to become their owner. */
     incoming: repair.incoming,

@@ -170,6 +170,10 @@ export class MemoryNodeApi implements admin.NodeApi, api.KeyApi {
     return { entries, cursor: rest.length > limit ? entries.at(-1)?.key : undefined, isComplete: true };
   }
 
+  isIndexed(): boolean {
+    return false;
+  }
+
   async listBuckets(after: string): Promise<api.BucketPage> {
     const used = [...this.entries].flatMap(([key, entry]) => (currentIn(entry) === undefined ? [] : bucketOf(key)));
     const names = [...new Set([...used, ...this.properties.keys()])].filter((name) => name > after).sort();

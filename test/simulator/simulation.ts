@@ -166,6 +166,7 @@ export class Simulation {
           fullReplyBytes: plan.shape.fullReplyBytes,
           isCold: plan.shape.isCold,
           dotLogMax: plan.shape.dotLogMax,
+          indexLimits: plan.shape.indexLimits,
           startsAsPrevious: index < (plan.shape.upgraded ?? 0),
           remembersWrites: plan.shape.remembersWrites,
           retirementMs: plan.shape.retirementMs,

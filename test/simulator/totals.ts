@@ -236,6 +236,7 @@ export const REQUIRED_STATES: readonly string[] = [
   'a patch was refused: patch-failed',
   'a patch was refused: not-found',
   'the retry of a patch returned no value',
+  ...['no', 'a growing', 'a complete'].map((kind) => `a listing had ${kind} index`),
   'a hint was pruned',
   'a fallback changed a data type',
   'a removal waited for what it removes',

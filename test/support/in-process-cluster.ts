@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import type { ClusterConfig } from '../../src/config/cluster-config.ts';
 import type { Compaction, Logger, PeerAddress, PeerSecurity, Random, Store } from '../../src/contracts/ports.ts';
 import { type NodeId, nodeId } from '../../src/core/ids.ts';
+import type { IndexLimits } from '../../src/features/listings/index/key-indexes.ts';
 import { createNode, type Node } from '../../src/node/node.ts';
 import type { OwnVersions } from '../../src/rpc/transport/handshake.ts';
 import type { PageCache } from '../../src/storage/devices.ts';
@@ -17,6 +18,7 @@ export interface InProcessOptions {
   readonly nodes?: number;
   readonly n?: number;
   readonly partitions?: number;
+  readonly indexLimits?: IndexLimits;
   /** Nodes are in these zones in turn. Left out: 3. */
   readonly zones?: number;
   /** How often ended actors are looked for. Left out: as in production. */
@@ -65,6 +67,7 @@ export class InProcessCluster {
   /** Set if the nodes have a secret, from their next start. */
   security: PeerSecurity | undefined;
   private readonly network: MemoryNetwork;
+  private readonly indexLimits: IndexLimits | undefined;
   private readonly disks = new Map<string, TestDisk>();
   private readonly running = new Map<string, Running>();
   private readonly retirementMs: number | undefined;
@@ -78,6 +81,7 @@ export class InProcessCluster {
     this.network = beside?.network ?? new MemoryNetwork(this.clock);
     this.config = configOf(nodes, n, partitions, zones, beside === undefined ? 0 : PORTS_BETWEEN);
     this.retirementMs = options.retirementMs;
+    this.indexLimits = options.indexLimits;
     this.remembersWrites = options.remembersWrites === true;
   }
 
@@ -156,6 +160,7 @@ export class InProcessCluster {
       security: this.security,
       onFatal: failed,
       retirementMs: this.retirementMs,
+      indexLimits: this.indexLimits,
       protocol: this.versions.get(id)?.latest,
     });
     this.running.set(id, { node, store, transport, life });

@@ -5,8 +5,8 @@ import type { BatchOptions } from '../call-options.ts';
 import { ClientError } from '../client-error.ts';
 import { whenAborted } from '../requests/deadline.ts';
 import { isTimeout, NODE_FAILED } from '../requests/round.ts';
-import type { ReadResult } from '../results.ts';
-import type { FailedResult, SentItem, WrittenResult } from './batch.ts';
+import type { ReadResult, WrittenResult } from '../results.ts';
+import type { FailedResult, SentItem } from './batch.ts';
 
 type Success = ReadResult | WrittenResult;
 

@@ -1,6 +1,7 @@
 import type { NodeId } from '../../core/ids.ts';
 import { type Effect, type Machine, NO_EFFECTS, type RequestEvent } from '../driver/machine.ts';
 
+/** For one partition, or for several with the same owners. */
 export interface PartitionQuery {
   /** Best first. */
   readonly owners: readonly NodeId[];
@@ -8,14 +9,17 @@ export interface PartitionQuery {
   missing: number;
 }
 
+/** `part` has taken over some partitions of `query`. It has asked the same owners, and awaits the same replies. */
+export type OnSplit<Query> = (query: Query, part: Query) => void;
+
 /** What is asked of the owners of many partitions. */
 export interface Question<Query extends PartitionQuery, Reply> {
   readonly queries: readonly Query[];
   readonly timeoutMs: number;
   /** It is about as much work as a read. So it is hedged as soon, also if the late reply is this node's own. */
   readonly isSmall?: boolean;
-  /** Lowers `missing` of the queries that the reply settles. */
-  accept(owner: NodeId, batch: readonly Query[], reply: Reply): void;
+  /** Lowers `missing` of the queries that the reply settles. If it settles only a part of one, it calls `onSplit`. */
+  accept(owner: NodeId, batch: readonly Query[], reply: Reply, onSplit: OnSplit<Query>): void;
   /** Gets the replies that come after the end. */
   acceptLate?(owner: NodeId, batch: readonly Query[], reply: Reply): void;
   /** Whether the query may end unsettled once only late owners are left. By default, it waits for them. */
@@ -25,7 +29,7 @@ export interface Question<Query extends PartitionQuery, Reply> {
 /** One message to one node. */
 export interface QueryCall<Query> {
   readonly to: NodeId;
-  readonly batch: readonly Query[];
+  batch: readonly Query[];
   isLate: boolean;
 }
 
@@ -47,8 +51,8 @@ export class QueryMachine<Query extends PartitionQuery, Reply>
   implements Machine<QueryCall<Query>, Reply, readonly NodeId[]>
 {
   private readonly inFlight = new Set<QueryCall<Query>>();
-  /** How many owners each query has asked. */
-  private readonly asked = new Map<Query, number>();
+  /** All queries, and how many owners each has asked. */
+  private readonly asked: Map<Query, number>;
   private timer: 'for-peers' | 'for-self' | undefined;
   private hedges = 0;
   private hasEnded = false;
@@ -58,7 +62,9 @@ export class QueryMachine<Query extends PartitionQuery, Reply>
     private readonly self: NodeId,
     private readonly question: Question<Query, Reply>,
     private readonly inOrder: (query: Query) => readonly NodeId[],
-  ) {}
+  ) {
+    this.asked = new Map(question.queries.map((query) => [query, 0]));
+  }
 
   step(event: RequestEvent<QueryCall<Query>, Reply>): Effects<Query> {
     if (this.hasEnded) {
@@ -68,9 +74,14 @@ export class QueryMachine<Query extends PartitionQuery, Reply>
     if (event.kind === 'deadline') return this.end();
     if (event.kind === 'timer') this.markLate();
     if (event.kind === 'reply' || event.kind === 'failure') this.inFlight.delete(event.message);
-    if (event.kind === 'reply') this.question.accept(event.from, event.message.batch, event.reply);
+    if (event.kind === 'reply') this.question.accept(event.from, event.message.batch, event.reply, this.onSplit);
     return this.advance();
   }
+
+  private readonly onSplit: OnSplit<Query> = (query, part) => {
+    this.asked.set(part, this.asked.get(query) ?? 0);
+    for (const call of this.inFlight) if (call.batch.includes(query)) call.batch = [...call.batch, part];
+  };
 
   private markLate(): void {
     for (const call of this.inFlight) call.isLate ||= this.isHedged(call) || this.timer === 'for-self';
@@ -95,10 +106,9 @@ export class QueryMachine<Query extends PartitionQuery, Reply>
     for (const { batch, isLate } of this.inFlight)
       if (!isLate) for (const query of batch) working.set(query, (working.get(query) ?? 0) + 1);
     const batches = new Map<NodeId, Query[]>();
-    for (const query of this.question.queries) {
+    for (const [query, asked] of this.asked) {
       const wanted = query.missing - (working.get(query) ?? 0);
       if (wanted <= 0) continue;
-      const asked = this.asked.get(query) ?? 0;
       this.asked.set(query, asked + wanted);
       for (const owner of this.inOrder(query).slice(asked, asked + wanted)) {
         const batch = batches.get(owner) ?? [];

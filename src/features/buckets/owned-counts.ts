@@ -13,7 +13,7 @@ import {
 } from '../../core/ids.ts';
 import { isTombstone } from '../../core/versions/encoded-version.ts';
 import { defineMethod } from '../../rpc/method.ts';
-import { readableClock } from '../listings/owned-keys.ts';
+import { readableClock } from '../listings/key-source.ts';
 
 /** Asks an owner for the keys and bytes of buckets in some of its partitions. */
 export const COUNT_KEYS: OwnerMethod<CountsRequest, readonly PartitionCounts[]> = {

@@ -28,8 +28,8 @@ import type { MembershipView } from '../../membership/membership-view.ts';
 import { withoutHeads } from '../collections/pages/whole-value.ts';
 import { type LinearizableDeps, readLinearizable } from '../linearizable/requests/requests.ts';
 import { partitionsOf } from '../listings/key-search.ts';
+import type { ListedKey } from '../listings/list-request.ts';
 import { listedEntry } from '../listings/listing.ts';
-import type { ListedKey } from '../listings/owned-keys.ts';
 import {
   ChangeQueries,
   type FeedScope,

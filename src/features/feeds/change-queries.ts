@@ -8,7 +8,8 @@ import { ASCENDING } from '../../core/key-order.ts';
 import type { KeyRange } from '../../core/key-range.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { LIST_CHANGES, type PartitionChanges, type PartitionPosition } from '../listings/changed-keys.ts';
-import { fetchPage, type Listed, type ListedKey, type ListRequest, type OwnedPage } from '../listings/owned-keys.ts';
+import type { Listed, ListedKey, ListRequest, OwnedPage } from '../listings/list-request.ts';
+import { fetchPage } from '../listings/owned-keys.ts';
 import { WATCH_CHANGES, WATCH_MS } from './change-signal.ts';
 
 /** An owner that has everything that the reader has seen, and its clock. */

@@ -34,8 +34,10 @@ import { hasAllHeads } from '../../core/reduction/outline.ts';
 import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';
 import { decodeStored } from '../../replica/partition/record-errors.ts';
 import { defineMethod } from '../../rpc/method.ts';
+import { canList, readableClock, unlessDamaged } from './key-source.ts';
+import type { ListedKey } from './list-request.ts';
 import { fillForClient } from './listed-context.ts';
-import { canList, type ListedKey, listedBytes, readableClock, unlessDamaged } from './owned-keys.ts';
+import { listedBytes } from './owned-keys.ts';
 
 /**
  * Asks an owner for the causal clocks of some partitions, and for the keys that have changed since the clocks that are

@@ -1,8 +1,9 @@
 import type { PartitionQuery } from '../../coordinator/queries/query-machine.ts';
 import type { RequestPlan } from '../../coordinator/routing/request-plan.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
-import type { NodeId, Partition } from '../../core/ids.ts';
+import type { NodeId } from '../../core/ids.ts';
 import type { QuorumLevel, QuorumRequirement } from '../../core/quorum/quorum-spec.ts';
+import type { Group, OfGroup } from './partition-groups.ts';
 
 /** How many owners of each partition a listing asks. */
 export interface ListingQuorum {
@@ -11,8 +12,8 @@ export interface ListingQuorum {
   readonly level: QuorumLevel;
 }
 
-/** The owners of one partition that have responded for one page. */
-export class PartitionTally implements PartitionQuery {
+/** The owners of one group of partitions that have responded for one page. */
+export class GroupTally implements PartitionQuery, OfGroup<GroupTally> {
   readonly owners: readonly NodeId[];
   missing: number;
   readonly responded = new Set<NodeId>();
@@ -21,15 +22,23 @@ export class PartitionTally implements PartitionQuery {
   private readonly requirements: readonly QuorumRequirement<Member>[];
 
   constructor(
-    readonly partition: Partition,
+    public partitions: Group,
     private readonly quorum: ListingQuorum,
-    plan: RequestPlan,
-    zone: string,
+    private readonly plan: RequestPlan,
+    private readonly zone: string,
   ) {
     this.owners = plan.contacts.map(({ node }) => node.id);
     this.requirements = plan.requirementsOf({ total: quorum.level, owners: 0 }, zone);
     this.pending = this.owners.filter((owner) => this.requirements.some(({ of }) => of.some(({ id }) => id === owner)));
     this.missing = this.wanted();
+  }
+
+  copyFor(partitions: Group): GroupTally {
+    const copy = new GroupTally(partitions, this.quorum, this.plan, this.zone);
+    for (const owner of this.responded) copy.responded.add(owner);
+    copy.pending = this.pending;
+    copy.missing = this.missing;
+    return copy;
   }
 
   add(owner: NodeId): void {

@@ -14,7 +14,8 @@ import { checkNotDeleting } from '../../replica/deleted-buckets.ts';
 import { withoutHeads } from '../collections/pages/whole-value.ts';
 import { openListCursor, sealListCursor } from './cursors.ts';
 import { type Found, KeySearch, type ListingDeps } from './key-search.ts';
-import { type ListedKey, listedBytes, PAGE_BYTES } from './owned-keys.ts';
+import type { ListedKey } from './list-request.ts';
+import { listedBytes, PAGE_BYTES } from './owned-keys.ts';
 
 /** Maximum number of concurrent reads of keys on which owners differ: their values may be large. */
 const READS_MAX = 16;

@@ -1,6 +1,5 @@
 import { type DotSet, isSubset } from '../../core/causality/dot-set.ts';
 import type { NodeId, Partition } from '../../core/ids.ts';
-import type { PartitionTally } from './listing-quorum.ts';
 
 /**
  * The causal clocks that owners have reported during one listing.
@@ -11,14 +10,17 @@ import type { PartitionTally } from './listing-quorum.ts';
 export class ReportedClocks {
   private readonly clocks = new Map<string, { readonly first: DotSet; readonly last: DotSet }>();
 
+  get isEmpty(): boolean {
+    return this.clocks.size === 0;
+  }
+
   note(partition: Partition, owner: NodeId, clock: DotSet): void {
     const name = `${partition}/${owner}`;
     this.clocks.set(name, { first: this.clocks.get(name)?.first ?? clock, last: clock });
   }
 
   /** An owner that has responded, and is known to have the writes of all that have. */
-  upToDate({ partition, responded }: PartitionTally): NodeId | undefined {
-    if (this.clocks.size === 0) return undefined;
+  upToDate(partition: Partition, responded: ReadonlySet<NodeId>): NodeId | undefined {
     const owners = [...responded];
     const known = owners.flatMap((owner) => this.clocks.get(`${partition}/${owner}`) ?? []);
     if (known.length < owners.length) return undefined;

@@ -31,7 +31,7 @@ export async function serveList(http: HttpContext, ctx: RequestContext): Promise
   if (type === undefined)
     throw new StoreError('not-acceptable', `expected ${JSON_TYPE} or ${LINES_TYPE}`, { field: 'Accept' });
   const request = { ...query, bucket, timeoutMs: readTimeoutMs(http, ctx, sentMs), limit: limit ?? LIST_LIMIT_MAX };
-  await takeTurn(http, ctx, listingDemand(request), sentMs);
+  await takeTurn(http, ctx, listingDemand(request, http.api.keys), sentMs);
   const page = await http.api.keys.list({ ...request, timeoutMs: readTimeoutMs(http, ctx, sentMs) });
   const texts = await encodeEntries(http, page.entries, type === JSON_TYPE && !request.values);
   http.recheckPermission(ctx);
@@ -78,7 +78,7 @@ class ListStream implements ResponseStream {
     if (at?.cursor === undefined || left <= 0) return undefined;
     try {
       const query = { ...request, cursor: at.cursor, limit: Math.min(left, LIST_LIMIT_MAX) };
-      return await http.admission.run(listingDemand(query), async () => {
+      return await http.admission.run(listingDemand(query, http.api.keys), async () => {
         const page = await http.api.keys.list(query);
         return this.chunkOf(page, await encodeEntries(http, page.entries));
       });

@@ -36,8 +36,17 @@ export function createFeatures(
   const pageSweeper = collections.attachTo(linearizable.deps);
 
   const feeds = createFeeds(linearizable.deps, ownerQueries);
-  const listing = { ...deps, ownerQueries, valueBytes: config.limits.valueBytes };
-  createListings(listing);
+  const listing = createListings(
+    {
+      ...deps,
+      ownerQueries,
+      valueBytes: config.limits.valueBytes,
+      pacer: common.pacer,
+      logger: common.logger,
+      onFatal: ports.onFatal,
+    },
+    ports.indexLimits,
+  );
   const { buckets, quotaPolls } = createBuckets(listing, membership);
   const { promises, histories } = linearizable;
   const report = (deletion: RunningDeletion) => membership.proposals.reportPurge(deletion);
@@ -51,7 +60,18 @@ export function createFeatures(
   });
   const keys = new KeyService(eventual, linearizable.deps, listing);
   const redis = createRedisSharing(deps);
-  return { keys, linearizable, pageSweeper, feeds, buckets, purge, quotaPolls, backups, redis };
+  return {
+    keys,
+    indexes: listing.indexes,
+    linearizable,
+    pageSweeper,
+    feeds,
+    buckets,
+    purge,
+    quotaPolls,
+    backups,
+    redis,
+  };
 }
 
 /** Tells the features what the replicas store. The replicas are built first, so they get the features through a function. */
@@ -60,6 +80,7 @@ export const replicaObserver = (features: () => Features): ReplicaObserver => ({
   onChanged(partition, key, before, after) {
     features().pageSweeper.backlog.changed(partition, key, before, after);
     features().linearizable.archive.onStored(key, after.siblings[0], before.siblings[0]);
+    features().indexes.onChanged(partition, key, after);
     features().feeds.onKeyChanged(key);
   },
   onScanned: (partition, key, stored) => features().pageSweeper.backlog.onScanned(partition, key, stored),

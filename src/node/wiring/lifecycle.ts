@@ -25,7 +25,7 @@ const LEADER_TRANSFER_MS = 1000;
 export function createLifecycle({ config, ports, membership, common }: NodeBase, layers: Layers) {
   const { self, clock, store } = common;
   const { calls } = layers;
-  const { linearizable, pageSweeper, quotaPolls, purge, backups } = layers.features;
+  const { indexes, linearizable, pageSweeper, quotaPolls, purge, backups } = layers.features;
   const { replicas, hints, recovery, lwwProof } = layers.replica;
   const { readRepairs, distances } = layers.coordinator;
   const { antiEntropy, deletePush, handoff, expiry } = layers.repair;
@@ -71,6 +71,7 @@ export function createLifecycle({ config, ports, membership, common }: NodeBase,
       lwwProof.stop();
       linearizable.expiry.stop();
       pageSweeper.stop();
+      indexes.stop();
       quotaPolls.stop();
       linearizable.resolver.stop();
       linearizable.chunks.stop();

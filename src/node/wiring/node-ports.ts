@@ -1,5 +1,6 @@
 import type { Clock, Logger, PeerSecurity, ProcessPort, Random, Store, Transport } from '../../contracts/ports.ts';
 import type { TokenMac } from '../../core/contexts/context-token.ts';
+import type { IndexLimits } from '../../features/listings/index/key-indexes.ts';
 import type { MetadataLogLimits } from '../../membership/raft-group/raft-storage.ts';
 import type { SyncLimits } from '../../repair/anti-entropy/messages/sent-keys.ts';
 import type { Pacer } from '../../scheduling/pacer.ts';
@@ -41,4 +42,6 @@ export interface NodePorts {
   readonly antiEntropy?: boolean | undefined;
   /** The number of recent writes whose keys a node remembers for anti-entropy. */
   readonly dotLogMax?: number | undefined;
+  /** Default: `INDEX_LIMITS`. */
+  readonly indexLimits?: IndexLimits | undefined;
 }

@@ -103,7 +103,9 @@ async function page({ service, buckets, bucket }: KeySpace, { pattern, type, par
     limit: PAGE_KEYS,
     values: type === undefined ? false : 'heads',
   };
-  const found = await service.admission.run(listingDemand(request), () => service.api.keys.list(request));
+  const found = await service.admission.run(listingDemand(request, service.api.keys), () =>
+    service.api.keys.list(request),
+  );
   if (!found.isComplete)
     throw new StoreError('quorum-impossible', 'too few owners of some keys can be reached: some keys may be missing');
   if (isEventual && found.entries.length > 0) throw wrongBucket(bucket, 'it is used over HTTP already');

@@ -1,6 +1,6 @@
 /** Estimates the cost of work, in seats. One seat stands for the processor time of a request for one small value. */
 
-import type { ListKeysRequest } from '../../coordinator/api.ts';
+import type { KeyApi, ListKeysRequest } from '../../coordinator/api.ts';
 import { keyRange } from '../../core/key-range.ts';
 import { sharedPartitionKey } from '../../core/ring/partition-key.ts';
 import type { WorkKind } from './work-kinds.ts';
@@ -66,11 +66,12 @@ export const patchDemand = (bucket: string, total: number): Demand => ({
   cost: SMALL_COST_MAX,
 });
 
-export function listingDemand(request: ListKeysRequest): Demand {
+export function listingDemand(request: ListKeysRequest, keys: Pick<KeyApi, 'isIndexed'>): Demand {
   const { bucket, limit, partition } = request;
   const isOnePartition = partition !== undefined || sharedPartitionKey(keyRange(bucket, request)) !== undefined;
-  const cost = (isOnePartition ? 1 : SCAN_COST) + Math.floor(limit / LISTED_KEYS_PER_SEAT);
-  return { bucket, kind: cost > SMALL_COST_MAX || partition !== undefined ? 'listings' : 'keys', cost };
+  const cost = (isOnePartition || keys.isIndexed(bucket) ? 1 : SCAN_COST) + Math.floor(limit / LISTED_KEYS_PER_SEAT);
+  const isSmall = isOnePartition && partition === undefined && cost <= SMALL_COST_MAX;
+  return { bucket, kind: isSmall ? 'keys' : 'listings', cost };
 }
 
 export const countDemand = (bucket: string): Demand => ({ bucket, kind: 'listings', cost: SCAN_COST });

@@ -22,8 +22,11 @@ it('64 clients spend exactly the 10,000 gold of one document', { timeout: 600_00
   const { cluster, client } = await startWithBucket('players');
   await client.put('players', 'ada', { json: { gold: GOLD, items: [] } });
   const fences = await callAmongFaults(cluster, PURCHASES, buy);
-  const bought = [...fences.keys()].filter((item) => fences[item] !== undefined).sort((a, b) => fences[a] - fences[b]);
+  const bought = [...fences.keys()]
+    .filter((item) => fences[item] !== undefined)
+    .sort((a, b) => Number(fences[a]) - Number(fences[b]));
   expect(bought.reduce((sum, item) => sum + priceOf(item), 0)).toBe(GOLD);
-  expect((await client.get('players', 'ada')).json()).toEqual({ gold: 0, items: bought });
+  const read = await client.get('players', 'ada');
+  expect(read.kind === 'value' && read.json()).toEqual({ gold: 0, items: bought });
   for (let item = 0; item < PURCHASES; item += 150) expect(await buy(client, item)).toBe(fences[item]);
 });

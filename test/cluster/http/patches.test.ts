@@ -17,7 +17,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.remove());
 
-function send(target: string, type: string, body?: string | Buffer, headers: Record<string, string> = {}) {
+function send(target: string, type: string, body: string | Buffer = '', headers: Record<string, string> = {}) {
   const request = { method: 'PATCH', headers: { 'content-type': type, ...headers }, body };
   return fetch(`${cluster.url('n2')}/v1/kv/${target}`, request);
 }
@@ -104,8 +104,9 @@ describe('an empty list', () => {
     await set.operate({ add: [] });
     expect([(await client.get('plain', 'profile')).kind, (await set.get()).kind]).toEqual(['missing', 'missing']);
     await map.update({ xp: { increment: 5 }, badges: { add: [] } }, { ttl: '1h' });
-    const before = await client.get('plain', 'profile');
+    const expiry = () => client.get('plain', 'profile').then((read) => read.kind === 'value' && read.expires);
+    const before = await expiry();
     await map.update({ badges: { add: [] } });
-    expect([await map.get(), (await client.get('plain', 'profile')).expires]).toEqual([{ xp: 5 }, before.expires]);
+    expect([await map.get(), await expiry()]).toEqual([{ xp: 5 }, before]);
   });
 });

@@ -5,6 +5,7 @@ import { messageOf } from '../../../src/contracts/errors.ts';
 import { COLUMNS, type Column } from './columns.ts';
 import { readCommitted, writeCommitted } from './committed-counts.ts';
 import { COUNTS, type Counts, excessDrift, excessGrowth, factorOf, type Growth } from './counts.ts';
+import { countIndexedRows, INDEXED_ROWS, PARTITION_COUNTS, PARTITIONS_COLUMN } from './partitions.ts';
 import { JOB_ROWS, REQUEST_ROWS, seed, sweep } from './rows.ts';
 import { Scene } from './scene.ts';
 import { visitedRanges } from './visited-ranges.ts';
@@ -16,24 +17,25 @@ export interface GrowthOptions {
   readonly rewrites: boolean;
 }
 
-const ROWS = { sweep, ...REQUEST_ROWS, ...JOB_ROWS };
+const ROWS = { sweep, ...REQUEST_ROWS, ...JOB_ROWS, ...INDEXED_ROWS };
 /** Cells that still break the rule. They are printed, and must not exceed their committed counts. */
-const KNOWN_GROWTH = /^missed writes, comparison broken off: |^own writes: join$|^missed deletes: add to map$/;
+const KNOWN_GROWTH =
+  /^missed writes, comparison broken off: |^own writes: join$|^missed deletes: add to map$|^partitions: indexed prefix/;
 const cellName = (column: string, row: string): string => `${column}: ${row}`;
 
 /** Returns the problems. */
 export async function reportGrowth({ only, isShort, rewrites }: GrowthOptions): Promise<readonly string[]> {
-  const columns = Object.entries(COLUMNS).filter(([name]) => name.includes(only));
-  if (columns.length === 0) return [`expected one of these columns: ${Object.keys(COLUMNS).join('; ')}`];
+  const all = comparisons(isShort);
+  const columns = [...all].filter(([name]) => name.includes(only));
+  if (columns.length === 0) return [`expected one of these columns: ${[...all.keys()].join('; ')}`];
   // Each scene takes new paths, so V8 optimises the same code again and again. Without inlining that is cheaper.
   setFlagsFromString('--no-turbo-inlining');
   const cells = new Map<string, Growth>();
   const problems: string[] = [];
-  for (const [name, column] of columns) {
-    const size = isShort ? column.size : 10 * column.size;
-    const countAt = (at: number) => countRows(column, at, (problem) => problems.push(`${name} (${at}): ${problem}`));
-    const [smaller, larger] = [await countAt(size), await countAt(10 * size)];
-    const rows = [[`${name}: ${size} > ${10 * size}`, ...COUNTS]];
+  for (const [name, { sizes, count }] of columns) {
+    const countAt = (at: number) => count(at, (problem) => problems.push(`${name} (${at}): ${problem}`));
+    const [smaller, larger] = [await countAt(sizes[0]), await countAt(sizes[1])];
+    const rows = [[`${name}: ${sizes.join(' > ')}`, ...COUNTS]];
     for (const [row, small] of smaller) {
       const large = larger.get(row);
       if (large === undefined) continue;
@@ -59,6 +61,20 @@ export async function reportGrowth({ only, isShort, rewrites }: GrowthOptions): 
     problems.push(...drift.map((problem) => `${cell}: ${problem}`));
   }
   return problems;
+}
+
+interface Comparison {
+  readonly sizes: readonly [small: number, large: number];
+  count(size: number, report: (problem: string) => void): Promise<ReadonlyMap<string, Counts>>;
+}
+
+function comparisons(isShort: boolean): ReadonlyMap<string, Comparison> {
+  const all = new Map<string, Comparison>();
+  for (const [name, column] of Object.entries(COLUMNS)) {
+    const size = isShort ? column.size : 10 * column.size;
+    all.set(name, { sizes: [size, 10 * size], count: (at, report) => countRows(column, at, report) });
+  }
+  return all.set(PARTITIONS_COLUMN, { sizes: PARTITION_COUNTS, count: countIndexedRows });
 }
 
 /** Ends at the first row that fails. */

@@ -28,7 +28,7 @@ const WAIT_MS_MAX = 600_000;
 
 /** Three nodes with one partition key, {@link ROOM}. A column prepares the scene, and the rows run in it. */
 export class Scene {
-  readonly cluster = new MeteredCluster(configOf(3, 3, PARTITIONS, 3));
+  readonly cluster: MeteredCluster;
   /** They get the requests in turn. */
   coordinators: readonly NodeId[] = [N1, N2, N3];
   /** Of the client that passes on the context of its last PUT. */
@@ -43,6 +43,10 @@ export class Scene {
   /** How n3 gets them. If both ways were open, timing would decide. */
   repair: keyof typeof REPAIR_METHODS = 'anti-entropy';
   readonly problems = new Set<string>();
+
+  constructor(partitions = PARTITIONS) {
+    this.cluster = new MeteredCluster(configOf(3, 3, partitions, 3));
+  }
 
   api(turn: number): NodeApi {
     return this.cluster.node(this.coordinators[turn % this.coordinators.length]).api;

@@ -5,7 +5,7 @@ import { OWN_VERSIONS } from '../../../src/rpc/transport/handshake.ts';
 import { backupOf, restoreTo } from '../../support/backups.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { redisUpdate } from '../../support/redis-updates.ts';
-import { changeTo, errorOf, get, patchWith, put, remove, valuesOf } from '../../support/requests.ts';
+import { errorOf, get, patchWith, put, remove, valuesOf } from '../../support/requests.ts';
 
 const patch = (document: object, more: Partial<WriteRequest> = {}) =>
   put('k', '', { change: patchWith(document), returnValue: true, ...more });
@@ -48,8 +48,9 @@ it('concurrent purchases through all nodes spend exactly the gold, and each sees
   expect(refusals.map(({ code, details }) => `${code} ${details.operation}`)).toEqual(Array(30).fill('patch-failed 0'));
   const { gold, items } = JSON.parse((await values()).join());
   expect([gold, new Set(items).size]).toEqual([0, 70]);
+  const shown = sales.map((one) => one.status === 'fulfilled' && valuesOf({ siblings: [], ...one.value }));
   for (const [at, item] of items.entries())
-    expect(valuesOf(sales[item - 1].value)).toEqual([player(69 - at, ...items.slice(0, at + 1))]);
+    expect(shown[item - 1]).toEqual([player(69 - at, ...items.slice(0, at + 1))]);
 });
 
 it('changes nothing if a later operation fails, and remembers no refusal', async () => {
@@ -60,7 +61,7 @@ it('changes nothing if a later operation fails, and remembers no refusal', async
   expect(await failure(guarded)).toMatchObject({ code: 'patch-failed', details: { operation: 1 } });
   expect(await values()).toEqual([player(5)]);
   await write(buy(1));
-  expect(valuesOf(await write(guarded))).toEqual([player(3, 1)]);
+  expect(valuesOf({ siblings: [], ...(await write(guarded)) })).toEqual([player(3, 1)]);
 });
 
 it('keeps the content type, metadata and expiry, unless it has a ttl', async () => {
@@ -78,7 +79,11 @@ it('keeps the content type, metadata and expiry, unless it has a ttl', async () 
 
 it.each([
   ['text', put('k', 'milk'), 'wrong-type'],
-  ['Latin-1', put('k', '', { change: { ...changeTo(''), value: Buffer.from('{"a":"é"}', 'latin1') } }), 'wrong-type'],
+  [
+    'Latin-1',
+    put('k', '', { change: { kind: 'put', contentType: '', meta: [], value: Buffer.from('{"a":"é"}', 'latin1') } }),
+    'wrong-type',
+  ],
   ['no bytes', put('k', ''), 'wrong-type'],
   ['a Redis hash', put('k', '', { change: redisUpdate([['HSET', 'a', '1']]) }), 'wrong-type'],
   ['a value over the limit', put('k', JSON.stringify({ a: 'x'.repeat(65_536) })), 'value-too-large'],

@@ -10,6 +10,7 @@ import { CONTEXT_MUTATIONS } from './context-mutations.ts';
 import { DATA_TYPE_MUTATIONS } from './data-type-mutations.ts';
 import { FEED_MUTATIONS } from './feed-mutations.ts';
 import { HINT_MUTATIONS } from './hint-mutations.ts';
+import { INDEX_MUTATIONS } from './index-mutations.ts';
 import { LOST_RECORD_MUTATIONS } from './lost-record-mutations.ts';
 import { MEMBERSHIP_MUTATIONS } from './membership-mutations.ts';
 import type { Mutation } from './mutation.ts';
@@ -55,6 +56,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...REDIS_MUTATIONS,
   ...BACKUP_MUTATIONS,
   ...FEED_MUTATIONS,
+  ...INDEX_MUTATIONS,
   ...PARTITION_KEY_MUTATIONS,
   ...REPAIR_MUTATIONS,
   ...CONTENT_MUTATIONS,

@@ -100,7 +100,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'listings and feeds get a clock without its deferred dots',
     rule: 'deferred-dots',
-    file: 'features/listings/owned-keys.js',
+    file: 'features/listings/key-source.js',
     find: 'deferredDots.exist',
     replace: 'false',
     test: 'test/integration/repair/interrupted-comparison.test.ts',

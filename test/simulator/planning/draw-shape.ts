@@ -1,6 +1,7 @@
+import type { IndexLimits } from '../../../src/features/listings/index/key-indexes.ts';
 import { Dice, roll } from '../world/chance.ts';
 import type { ClusterShape } from './plan.ts';
-import type { Features } from './swarm.ts';
+import { type Features, seedOf } from './swarm.ts';
 
 /** The cluster of an ordinary plan. Its limits are often small, so that a short run reaches them. */
 export function drawShape(seed: number, features: Features): ClusterShape {
@@ -10,6 +11,7 @@ export function drawShape(seed: number, features: Features): ClusterShape {
     ...drawExchange(seed),
     ...drawHintBytes(seed),
     ...(roll(seed, 9) < 0.5 ? {} : { fullReplyBytes: 0 }),
+    indexLimits: drawIndexLimits(seed),
     ...(roll(seed, 16) < 0.7 ? {} : { dotLogMax: 2 + Math.floor(40 * roll(seed, 17)) }),
     ...(roll(seed, 18) < 0.8 ? {} : { remembersWrites: true as const }),
     ...(roll(seed, 73) < 0.7 ? {} : { isCold: true as const }),
@@ -72,4 +74,17 @@ function drawHintBytes(seed: number): Pick<ClusterShape, 'hintBytes'> {
 /** In some runs too seldom to matter. */
 function drawRetirement(seed: number): Pick<ClusterShape, 'retirementMs'> {
   return roll(seed, 14) < 0.2 ? {} : { retirementMs: Math.round(100 + 3000 * roll(seed, 15) ** 2) };
+}
+
+/** Indexes come soon or never. They are built quickly or key by key, and some run out of memory or are soon dropped. */
+function drawIndexLimits(seed: number): IndexLimits {
+  const dice = new Dice(seedOf(seed, 'listings'));
+  return {
+    listingsMin: dice.pick([1, 1, 3, 1e9]),
+    windowMs: dice.pick([500, 60_000]),
+    idleMs: dice.pick([300, 300_000, 300_000]),
+    bytesMax: dice.chance(0.8) ? 1e8 : dice.whole(500, 8000),
+    stepKeys: dice.pick([1, 4, 1024]),
+    pauseMs: dice.pick([1, 20, 200]),
+  };
 }

@@ -1,4 +1,5 @@
 import type { CountLevel, QuorumLevel } from '../../../src/core/quorum/quorum-spec.ts';
+import type { IndexLimits } from '../../../src/features/listings/index/key-indexes.ts';
 import type { MetadataLogLimits } from '../../../src/membership/raft-group/raft-storage.ts';
 import type { SyncLimits } from '../../../src/repair/anti-entropy/messages/sent-keys.ts';
 import type { BackupRound } from '../workloads/backups/backup-plan.ts';
@@ -124,6 +125,8 @@ export interface ClusterShape {
   readonly fullReplyBytes?: number;
   /** Of so few writes the nodes remember the keys for each other. */
   readonly dotLogMax?: number;
+  /** Default: those of the product. */
+  readonly indexLimits?: IndexLimits;
   /** Keys are prefetched, as with more data than memory. */
   readonly isCold?: true;
   /**

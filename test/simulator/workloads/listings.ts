@@ -98,6 +98,8 @@ export class Listings {
     };
     pages.push(page);
     const invokedMs = world.nowMs;
+    const isBuilding = node.indexes.of(request.bucket)?.isBuilding;
+    tally.note(`a listing had ${isBuilding === undefined ? 'no' : isBuilding ? 'a growing' : 'a complete'} index`);
     try {
       const result = await machine.ask(({ keys }) => keys.list(request));
       page.keys = result.entries.map(({ key }) => key);

@@ -6,6 +6,7 @@ import { type Dot, sameDot } from '../../../src/core/causality/dot.ts';
 import { nextConfiguration } from '../../../src/core/cluster/metadata-configuration.ts';
 import type { NodeId, ObjectKey } from '../../../src/core/ids.ts';
 import { invariant } from '../../../src/core/invariant.ts';
+import type { IndexLimits } from '../../../src/features/listings/index/key-indexes.ts';
 import type { MetadataLogLimits } from '../../../src/membership/raft-group/raft-storage.ts';
 import { createNode, type Node } from '../../../src/node/node.ts';
 import { SurvivingFolder } from '../../../src/recovery/surviving-folder.ts';
@@ -38,6 +39,7 @@ export interface MachineOptions {
   readonly fullReplyBytes?: number | undefined;
   readonly isCold?: boolean | undefined;
   readonly dotLogMax?: number | undefined;
+  readonly indexLimits?: IndexLimits | undefined;
   readonly remembersWrites: true | undefined;
   readonly retirementMs?: number | undefined;
   readonly antiEntropy?: boolean | undefined;
@@ -290,6 +292,7 @@ export class Machine {
       onFatal: failed,
       fullReplyBytes: this.options.fullReplyBytes,
       dotLogMax: this.options.dotLogMax,
+      indexLimits: this.options.indexLimits,
       protocol,
       retirementMs: this.options.retirementMs,
       antiEntropy: this.options.antiEntropy,

@@ -1,0 +1,77 @@
+import sortedBtree from 'sorted-btree';
+import { compareKeys, type ObjectKey, type Partition } from '../../../core/ids.ts';
+import type { KeyOrder } from '../../../core/key-order.ts';
+
+const BTree = sortedBtree.default;
+
+/** The memory of an entry without its key's text: the string's header, and the slots in a leaf of the tree. */
+export const ENTRY_BYTES = 64;
+/** The weight of one page in the mean size of listed values. */
+const PAGE_WEIGHT = 1 / 4;
+
+export type Candidate = readonly [key: ObjectKey, partition: Partition];
+
+/** What was true of a partition when its keys were collected. If any of it changes, they are collected again. */
+export interface PartitionStamp {
+  /** The epoch in which its owners last changed. */
+  readonly since: number;
+  readonly failedReads: number;
+}
+
+/**
+ * This node's keys of one bucket, in order across partitions (rule index-has-all-keys). It only names candidates: it may
+ * have keys whose values have expired, but of a complete partition it lacks none with a value.
+ */
+export class BucketIndex {
+  /** The estimated memory. */
+  bytes: number;
+  /** Whether partitions are being added, or wait for that. */
+  isBuilding = false;
+  /** It no longer follows the commits, so no further listing gets it. */
+  isDropped = false;
+  /** The mean size of the entries in recent pages with values. */
+  listedBytes = 0;
+  private readonly keys = new BTree<ObjectKey, Partition>(undefined, compareKeys);
+  private readonly stamps: (PartitionStamp | undefined)[];
+
+  constructor(
+    readonly bucket: string,
+    partitions: number,
+  ) {
+    this.stamps = Array.from({ length: partitions }, () => undefined);
+    this.bytes = partitions * ENTRY_BYTES;
+  }
+
+  get size(): number {
+    return this.keys.size;
+  }
+
+  /** Returns by how much the memory has grown. */
+  set(key: ObjectKey, partition: Partition, isCandidate: boolean): number {
+    const isChanged = isCandidate ? this.keys.set(key, partition, false) : this.keys.delete(key);
+    if (!isChanged) return 0;
+    const added = (isCandidate ? 1 : -1) * (ENTRY_BYTES + Buffer.byteLength(key));
+    this.bytes += added;
+    return added;
+  }
+
+  isComplete(partition: Partition, since: number, failedReads: number): boolean {
+    const stamp = this.stamps[partition];
+    return stamp?.since === since && stamp.failedReads === failedReads;
+  }
+
+  /** Undefined makes the partition incomplete. */
+  stamp(partition: Partition, stamp: PartitionStamp | undefined): void {
+    this.stamps[partition] = stamp;
+  }
+
+  /** The keys beyond the boundary. The iterator is valid only until the index changes. */
+  from(boundary: ObjectKey, { isReverse }: KeyOrder): Iterable<Candidate> {
+    return isReverse ? this.keys.entriesReversed(boundary, undefined, true) : this.keys.entries(boundary);
+  }
+
+  notePage(bytes: number, entries: number): void {
+    if (entries === 0) return;
+    this.listedBytes += (this.listedBytes === 0 ? 1 : PAGE_WEIGHT) * (bytes / entries - this.listedBytes);
+  }
+}

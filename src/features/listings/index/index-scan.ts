@@ -1,0 +1,95 @@
+import { type CoordinatorDeps, requireView } from '../../../coordinator/coordinator-deps.ts';
+import type { ObjectKey, Partition } from '../../../core/ids.ts';
+import {
+  canList,
+  type KeySource,
+  type ScannedKey,
+  scannedKey,
+  unlessDamaged,
+  workOf,
+  YIELD_ENTRIES,
+} from '../key-source.ts';
+import type { ListRequest } from '../list-request.ts';
+import type { BucketIndex } from './bucket-index.ts';
+
+/** The work of passing the key of a partition that was not requested, in entries. */
+const SKIP_WORK = 1 / 16;
+
+/** Finds the keys of many partitions by their bucket's index, with one read for each candidate. */
+export class IndexScan implements KeySource {
+  partitions: readonly Partition[] = [];
+  /** The requested partitions that can be listed, but of which the index may lack keys. */
+  readonly incomplete: Partition[] = [];
+  next: ObjectKey | undefined;
+  private found: ScannedKey[] = [];
+  /** By partition: its failed reads when the scan began, plus 1. 0 if the scan does not serve it. */
+  private readonly served: Float64Array;
+
+  /** Errors: conflict (as `Ownership.check`). */
+  constructor(
+    private readonly deps: CoordinatorDeps,
+    private readonly index: BucketIndex,
+    private readonly request: ListRequest,
+  ) {
+    const view = requireView(deps);
+    this.served = new Float64Array(view.state.ownership.length);
+    this.next = request.order.startOf(request.range);
+    this.partitions = request.partitions.filter((partition) => {
+      if (!this.canList(partition)) return false;
+      const { failedReads } = deps.replicas.of(partition).damaged;
+      const isComplete = index.isComplete(partition, view.since(partition), failedReads);
+      if (isComplete) this.served[partition] = failedReads + 1;
+      else this.incomplete.push(partition);
+      return isComplete;
+    });
+  }
+
+  /** A candidate's record may be repaired by now, although its read has failed. */
+  verify(): void {
+    const { deps, served } = this;
+    this.partitions = this.partitions.filter((partition) => {
+      const isServed =
+        this.canList(partition) && deps.replicas.of(partition).damaged.failedReads + 1 === served[partition];
+      if (!isServed) served[partition] = 0;
+      return isServed;
+    });
+  }
+
+  drain(): readonly ScannedKey[] {
+    const { found } = this;
+    this.found = [];
+    return found;
+  }
+
+  /**
+   * Stops at a candidate, so the range ends with its last key. An index that was dropped meanwhile still has the keys from
+   * before the listing began, which are all that it owes.
+   */
+  advance(count: number): number {
+    const { range, order } = this.request;
+    const { store, replicas } = this.deps;
+    const [start, end] = [this.next ?? order.endOf(range), order.endOf(range)];
+    const wanted = this.found.length + count;
+    let work = 0;
+    for (const [key, partition] of this.index.from(start, order)) {
+      if (!order.isBefore(key, end)) break;
+      const isServed = this.served[partition] !== 0;
+      if (work >= YIELD_ENTRIES || (isServed && this.found.length >= wanted)) return work;
+      const replica = replicas.of(partition);
+      const stored = isServed ? unlessDamaged(replica, key, () => store.readOutline(partition, key)) : undefined;
+      const scanned = stored && scannedKey(this.deps, replica, stored, this.request.listed);
+      if (scanned !== undefined) this.found.push(scanned);
+      work += stored === undefined ? SKIP_WORK : workOf(stored);
+      this.next = order.after(key);
+    }
+    this.next = undefined;
+    return work;
+  }
+
+  /** After a resync or damage, the partition's keys are collected again. */
+  private canList(partition: Partition): boolean {
+    const isListable = canList(this.deps, this.request.epoch, partition);
+    if (!isListable) this.index.stamp(partition, undefined);
+    return isListable;
+  }
+}

@@ -1,0 +1,73 @@
+/** Partitions with the same owners are one group. A listing plans and counts by group. */
+
+import type { OnSplit } from '../../coordinator/queries/query-machine.ts';
+import { type Partition, partition } from '../../core/ids.ts';
+import { invariant } from '../../core/invariant.ts';
+import { groupedBy, sum } from '../../core/lists.ts';
+import type { MembershipView } from '../../membership/membership-view.ts';
+
+export type Group = readonly Partition[];
+
+/** What a listing keeps for a group. */
+export interface OfGroup<Self> {
+  partitions: Group;
+  /** A copy in the same state, for other partitions. */
+  copyFor(partitions: Group): Self;
+}
+
+const groupsByView = new WeakMap<MembershipView, readonly Group[]>();
+
+/** With three replicas, three nodes have one group, and five have at most ten. */
+export function groupsOf(view: MembershipView): readonly Group[] {
+  const ownersOf = (one: Partition): string =>
+    `${view
+      .servingOwnersOf(one)
+      .map(({ id }) => id)
+      .sort()}`;
+  const groups = groupsByView.get(view) ?? [
+    ...groupedBy(
+      view.state.ownership.map((_, at) => partition(at)),
+      ownersOf,
+    ).values(),
+  ];
+  groupsByView.set(view, groups);
+  return groups;
+}
+
+/** It stands for its group wherever only the owners matter. */
+export function firstOf([first]: Group): Partition {
+  invariant(first !== undefined, 'an empty group is left out');
+  return first;
+}
+
+export const partitionsIn = (groups: readonly { readonly partitions: Group }[]): Group =>
+  ([] as Partition[]).concat(...groups.map(({ partitions }) => partitions));
+
+/** Moves the chosen partitions out of the group, which may leave it empty. Undefined if there are none. */
+export function takeFrom<G extends OfGroup<G>>(group: G, isChosen: (partition: Partition) => boolean): G | undefined {
+  const parts = groupedBy(group.partitions, isChosen);
+  const chosen = parts.get(true);
+  if (chosen === undefined) return undefined;
+  group.partitions = parts.get(false) ?? [];
+  return group.copyFor(chosen);
+}
+
+/** Splits the groups of which an owner has served only some partitions, and returns both kinds of group. */
+export function byService<G extends OfGroup<G>>(
+  batch: readonly G[],
+  partitions: readonly Partition[],
+  onSplit: OnSplit<G>,
+): { readonly served: readonly G[]; readonly omitted: readonly G[] } {
+  if (partitions.length === sum(batch.map((group) => group.partitions.length))) return { served: batch, omitted: [] };
+  const listed = new Set(partitions);
+  const [served, omitted]: [G[], G[]] = [[], []];
+  for (const group of batch) {
+    const isWhole = group.partitions.every((one) => listed.has(one));
+    (isWhole ? served : omitted).push(group);
+    const part = isWhole ? undefined : takeFrom(group, (one) => listed.has(one));
+    if (part === undefined) continue;
+    served.push(part);
+    onSplit(group, part);
+  }
+  return { served, omitted };
+}
