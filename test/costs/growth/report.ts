@@ -1,4 +1,4 @@
-/** Counts and prints the growth table. `docs/inside/growth.md` explains the method. */
+/** Counts and prints the growth table. `docs/inside/cluster-size.md` explains the method. */
 import { setFlagsFromString } from 'node:v8';
 import { formatTable } from '../../../bench/report/table.ts';
 import { messageOf } from '../../../src/contracts/errors.ts';
