@@ -10,7 +10,7 @@ const LAYERS: readonly (readonly string[])[] = [
   ['core'],
   ...within('core', [
     ['access', 'causality', 'health', 'hedging', 'pages', 'predictions', 'quorum', 'raft', 'ring', 'text'],
-    ['versions'],
+    ['patches', 'versions'],
     ['crdt', 'idempotency'],
     ['contexts', 'races'],
     ['reduction'],

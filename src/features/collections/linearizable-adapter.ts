@@ -12,7 +12,7 @@ import { pageClaimOf } from './pages/page-store.ts';
 import { type StagingDeps, stagePages } from './pages/stage-pages.ts';
 import { shownValue, wholeValue } from './pages/whole-value.ts';
 import { referencesOfHead, referencesOfPage } from './tree/page-format.ts';
-import { valueIn } from './types/stored-value.ts';
+import { typeOf, valueIn } from './types/stored-value.ts';
 
 /** A large value needs many messages. They must not all be limited to the last few milliseconds of their command. */
 const forMessage = (leftMs: number): number => Math.max(leftMs, 500);
@@ -25,6 +25,7 @@ export function collectionValues(deps: StagingDeps): CollectionValues {
     shownValue,
     stage: (key, staged, timeoutMs) => stagePages(deps, deps.partitionOf(key), key, staged, forMessage(timeoutMs)),
     // A hash with expiring fields stores the expiry of its key, which a touch would have to rewrite.
+    typeOf,
     canTouch(value, pages) {
       const stored = valueIn(value, pages);
       return stored.type !== 'hash' || stored.expiries === undefined;

@@ -20,8 +20,8 @@ import { KeyQueues } from './proposer/key-queues.ts';
 import { OwnVersions } from './proposer/own-versions.ts';
 import { PromiseResolver } from './proposer/promise-resolver.ts';
 import { checkCapacity } from './proposer/proposal-storage.ts';
-import { updateSettings } from './requests/counters.ts';
 import { AGREE, linearizableHandler } from './requests/forwarded-tasks.ts';
+import { patchSettings } from './requests/patches.ts';
 import { Proposers } from './requests/proposers.ts';
 import type { CollectionValues, LinearizableDeps } from './requests/requests.ts';
 
@@ -58,7 +58,7 @@ export function createLinearizable(core: Deps) {
     touch,
     readUpdate(input, key) {
       if (isTouchInput(input)) return touch;
-      const settingsOf = () => updateSettings(core, key);
+      const settingsOf = () => patchSettings(deps, key);
       return (
         IncrementUpdate.read(settingsOf, input) ?? PatchUpdate.read(settingsOf, input) ?? core.readUpdate(input, key)
       );

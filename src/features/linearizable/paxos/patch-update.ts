@@ -6,7 +6,6 @@ import type { CurrentValue, Update, Updated } from '../../../core/key-change.ts'
 import { applyPatch } from '../../../core/patches/apply-patch.ts';
 import { parseSpan } from '../../../core/patches/json-nodes.ts';
 import { PATCH_BYTES_MAX, PATCH_FORMATS, type Patch, readPatch } from '../../../core/patches/patch.ts';
-import { typeOf } from '../../collections/types/stored-value.ts';
 import type { UpdateSettings } from './increment-update.ts';
 
 /** The first byte of the input. Touches, increments and Redis commands have 0 to 3. */
@@ -24,6 +23,11 @@ export interface PatchRefusal {
   readonly operation?: number;
 }
 
+export interface PatchSettings extends UpdateSettings {
+  /** `string`, or the type of a Redis collection. */
+  readonly typeOf: (contentType: string) => string;
+}
+
 /** A patch that succeeds always writes, even the same value: without a receipt, a late attempt could undo a later write. */
 export class PatchUpdate implements Update {
   readonly kind = 'update';
@@ -32,7 +36,7 @@ export class PatchUpdate implements Update {
   readonly digest: number;
 
   constructor(
-    private readonly settings: UpdateSettings,
+    private readonly settings: PatchSettings,
     private readonly patch: Patch,
     private readonly keepsTtl: boolean,
   ) {
@@ -42,7 +46,7 @@ export class PatchUpdate implements Update {
   }
 
   /** Undefined for the input of another update. Errors: DecodeError. */
-  static read(settingsOf: () => UpdateSettings, input: Uint8Array): PatchUpdate | undefined {
+  static read(settingsOf: () => PatchSettings, input: Uint8Array): PatchUpdate | undefined {
     const source = new ByteReader(input);
     if (source.u8() !== PATCH) return undefined;
     const [format, keepsTtl, text] = [PATCH_FORMATS[source.u8()], source.u8() === 1, source.string()];
@@ -62,7 +66,7 @@ export class PatchUpdate implements Update {
   }
 
   private patchedValue({ value, contentType }: CurrentValue): Uint8Array | PatchRefusal {
-    const type = typeOf(contentType);
+    const type = this.settings.typeOf(contentType);
     if (type !== 'string') return { code: 'wrong-type', reason: `the key holds a Redis ${type}: expected JSON` };
     if (value.length > PATCH_BYTES_MAX)
       return { code: 'value-too-large', reason: `a patch changes only values of up to ${PATCH_BYTES_MAX} bytes` };

@@ -5,12 +5,12 @@ import type { SiblingView, WriteRequest, WriteResult } from '../../../coordinato
 import { requireView } from '../../../coordinator/coordinator-deps.ts';
 import { sameDot } from '../../../core/causality/dot.ts';
 import { membersBefore } from '../../../core/cluster/member-status.ts';
-import { objectKey } from '../../../core/ids.ts';
+import { type ObjectKey, objectKey } from '../../../core/ids.ts';
 import { invariant } from '../../../core/invariant.ts';
 import type { Patch } from '../../../core/patches/patch.ts';
 import type { DataFolder } from '../../../membership/joining/data-folder.ts';
 import { LATEST_FORMAT_FROM } from '../../../rpc/protocol.ts';
-import { PatchUpdate, readRefusal } from '../paxos/patch-update.ts';
+import { type PatchSettings, PatchUpdate, readRefusal } from '../paxos/patch-update.ts';
 import type { LinearizableOutcome } from '../proposer/key-queues.ts';
 import { type CounterDeps, updateSettings } from './counters.ts';
 
@@ -18,12 +18,18 @@ const REFUSED = { outcome: 'not_applied', retryable: false } as const;
 
 export interface PatchDeps extends CounterDeps {
   readonly folder: Pick<DataFolder, 'hasLatestFormat'>;
+  readonly collections: Pick<PatchSettings, 'typeOf'>;
 }
+
+export const patchSettings = (deps: PatchDeps, key: ObjectKey): PatchSettings => ({
+  ...updateSettings(deps, key),
+  typeOf: deps.collections.typeOf,
+});
 
 /** Errors: conflict, while a member may run a release whose proposer would take the patch for Redis commands. */
 export function patchOf(deps: PatchDeps, { bucket, key, ttlMs }: WriteRequest, patch: Patch): PatchUpdate {
   if (deps.folder.hasLatestFormat)
-    return new PatchUpdate(updateSettings(deps, objectKey(bucket, key)), patch, ttlMs === undefined);
+    return new PatchUpdate(patchSettings(deps, objectKey(bucket, key)), patch, ttlMs === undefined);
   const older = membersBefore(requireView(deps).state, LATEST_FORMAT_FROM.least).join(', ') || 'all members';
   const detail = `patches need release ${LATEST_FORMAT_FROM.release} on every member: start ${older} with it first`;
   throw new StoreError('conflict', detail, REFUSED);

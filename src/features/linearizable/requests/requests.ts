@@ -34,7 +34,7 @@ import { mayBeChosenLater } from '../paxos/acceptor.ts';
 import { IncrementUpdate } from '../paxos/increment-update.ts';
 import { type LinearizableWrite, lastWriteOf, receiptOf } from '../paxos/linearizable-write.ts';
 import { leaseEnded } from '../paxos/page-lease.ts';
-import { PatchUpdate } from '../paxos/patch-update.ts';
+import { type PatchSettings, PatchUpdate } from '../paxos/patch-update.ts';
 import { TOUCHED } from '../paxos/touch-update.ts';
 import type { FastReadMachine } from '../proposer/fast-read-machine.ts';
 import { acceptsOneOwner, type LinearizableKey, type LinearizableOutcome } from '../proposer/key-queues.ts';
@@ -48,7 +48,7 @@ import type { ProposerDeps } from './proposers.ts';
 import { RequestMachine, type RequestMessage, type RequestReply, type RequestResult } from './request-machine.ts';
 
 /** What linearizable buckets need of collections. A large one is *paged*: its key holds only a head. */
-export interface CollectionValues extends Pick<ProposalStorage, 'pagesOf'> {
+export interface CollectionValues extends Pick<ProposalStorage, 'pagesOf'>, Pick<PatchSettings, 'typeOf'> {
   readerOf(key: ObjectKey, timeoutMs: number): PageAccess;
   /** Replaces a head by the value in one piece. Errors: value-too-large, quorum-impossible. */
   wholeValue(head: SiblingView, pages: PageAccess, valueBytes: number): Promise<SiblingView>;
