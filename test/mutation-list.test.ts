@@ -67,7 +67,7 @@ describe('the list of mutations', () => {
     const simulated = MUTATIONS.filter(isSimulated);
     expect(simulated.flatMap(({ checkers }) => checkers).filter((checker) => !isThere(checker))).toEqual([]);
     const scenarios = simulated.flatMap(({ scenario }) => scenario ?? []);
-    // test/simulations/special-seeds.test.ts runs every race.
+    // test/simulator/runs/special-seeds.test.ts runs every race.
     expect(new Set([...scenarios, ...RACE_SCENARIOS.keys()])).toEqual(new Set(scenarioNames()));
   });
 });

@@ -27,7 +27,7 @@ export const SUITES: readonly Suite[] = [
     paths: [
       ...['src/', 'test/costs/', 'test/gate/', 'test/simulator/', 'test/support/', 'test/tiers/'],
       ...['test/deploy.', 'test/engines.', 'test/mutation-list.', 'test/reference-pages.', 'test/tidy.'],
-      'test/simulations/first-seeds.',
+      'test/simulator/runs/first-seeds.',
     ],
   },
   { name: 'readme', tier: 'quick', isSerial: true, paths: ['test/first-minute.'] },
@@ -36,7 +36,7 @@ export const SUITES: readonly Suite[] = [
     tier: 'ci',
     paths: ['test/integration/', 'bench/', ...inFolder('cluster/faults', 'check-', 'ledger.', 'link-proxy.')],
   },
-  { name: 'fixed-seeds', tier: 'ci', paths: ['test/simulations/'] },
+  { name: 'fixed-seeds', tier: 'ci', paths: ['test/simulator/runs/'] },
   {
     name: 'contracts',
     tier: 'ci',
@@ -53,7 +53,7 @@ export const SUITES: readonly Suite[] = [
     name: 'simulations',
     tier: 'gate',
     paths: [
-      ...inFolder('simulations', 'data-centres.', 'false-alarms.', 'mutations.', 'one-client.'),
+      ...inFolder('simulator/runs', 'data-centres.', 'false-alarms.', 'mutations.', 'one-client.'),
       'test/simulator/command.',
       'test/costs/outage-costs.',
     ],

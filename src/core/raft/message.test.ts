@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { pack, unpack } from 'msgpackr';
 import { describe, expect, it } from 'vitest';
-import { bytes, entriesOf, ids, voters } from '../../../test/raft/raft-network.ts';
+import { bytes, entriesOf, ids, voters } from '../../../test/support/raft/raft-network.ts';
 import { DecodeError } from '../bytes.ts';
 import { logIndex, term } from '../ids.ts';
 import { type MessageBody, parseRaftMessage, type RaftMessage } from './message.ts';

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ids, voters } from '../../../test/raft/raft-network.ts';
+import { ids, voters } from '../../../test/support/raft/raft-network.ts';
 import { vectorsFolder } from '../../../test/support/vectors.ts';
 import { isWellFormed, membersOf, reachedByQuorum, type VoteResult, voteOfQuorum, votersOf } from './quorum.ts';
 import { type RaftId, raftId } from './types.ts';

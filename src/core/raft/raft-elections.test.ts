@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { RaftNetwork } from '../../../test/raft/raft-network.ts';
+import { RaftNetwork } from '../../../test/support/raft/raft-network.ts';
 
 /** The transcripts of etcd-io/raft on elections, with pre-vote and check-quorum always on. */
 

@@ -8,7 +8,7 @@ import {
   stored,
   voters,
   write,
-} from '../../../test/raft/raft-network.ts';
+} from '../../../test/support/raft/raft-network.ts';
 import { logIndex, term } from '../ids.ts';
 import type { MessageBody, RaftMessage } from './message.ts';
 import { joiningState, raftId } from './types.ts';

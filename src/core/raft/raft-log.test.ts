@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { bytes, entriesOf, stored, voters } from '../../../test/raft/raft-network.ts';
+import { bytes, entriesOf, stored, voters } from '../../../test/support/raft/raft-network.ts';
 import { logIndex, term } from '../ids.ts';
 import { InvariantViolation } from '../invariant.ts';
 import { RaftLog } from './raft-log.ts';

@@ -8,7 +8,7 @@ import {
   stored,
   text,
   voters,
-} from '../../../test/raft/raft-network.ts';
+} from '../../../test/support/raft/raft-network.ts';
 import { term } from '../ids.ts';
 import { InvariantViolation } from '../invariant.ts';
 import { foundingState, joiningState, raftId } from './types.ts';

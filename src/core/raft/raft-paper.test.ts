@@ -1,7 +1,15 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { bytes, entriesOf, RaftHost, raftConfig, stored, text, voters } from '../../../test/raft/raft-network.ts';
+import {
+  bytes,
+  entriesOf,
+  RaftHost,
+  raftConfig,
+  stored,
+  text,
+  voters,
+} from '../../../test/support/raft/raft-network.ts';
 import { vectorsFolder } from '../../../test/support/vectors.ts';
 import { logIndex, term } from '../ids.ts';
 import type { MessageBody, RaftMessage } from './message.ts';

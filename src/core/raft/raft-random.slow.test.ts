@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { RaftChaos } from '../../../test/raft/raft-chaos.ts';
+import { RaftChaos } from '../../../test/support/raft/raft-chaos.ts';
 
 /** A long run asks for thousands of schedules; a failure prints the seed and the shortest schedule that still fails. */
 const runs = Number(process.env.QUORATE_RAFT_RUNS ?? 60);

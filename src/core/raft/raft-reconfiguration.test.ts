@@ -1,6 +1,14 @@
 /** Single-server membership changes: a committed entry has the change, which takes effect when it is applied. */
 import { describe, expect, it } from 'vitest';
-import { bytes, ids, RaftHost, RaftNetwork, raftConfig, stored, voters } from '../../../test/raft/raft-network.ts';
+import {
+  bytes,
+  ids,
+  RaftHost,
+  RaftNetwork,
+  raftConfig,
+  stored,
+  voters,
+} from '../../../test/support/raft/raft-network.ts';
 import { term } from '../ids.ts';
 import { InvariantViolation } from '../invariant.ts';
 import { joiningState, raftId } from './types.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { bytes, RaftNetwork, stored, text, voters } from '../../../test/raft/raft-network.ts';
+import { bytes, RaftNetwork, stored, text, voters } from '../../../test/support/raft/raft-network.ts';
 import { logIndex } from '../ids.ts';
 import { joiningState, raftId } from './types.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { bytes, RaftNetwork, stored, voters } from '../../../test/raft/raft-network.ts';
+import { bytes, RaftNetwork, stored, voters } from '../../../test/support/raft/raft-network.ts';
 import { raftId } from './types.ts';
 
 describe('no-leases: reads without leases', () => {

@@ -1,6 +1,6 @@
 /** Leadership transfer to a chosen voter (dissertation 3.10). */
 import { describe, expect, it } from 'vitest';
-import { bytes, RaftNetwork, voters } from '../../../test/raft/raft-network.ts';
+import { bytes, RaftNetwork, voters } from '../../../test/support/raft/raft-network.ts';
 import { raftId } from './types.ts';
 
 const transfer = (network: RaftNetwork, to: number): boolean => network.node(1).transferLeadership(raftId(to));

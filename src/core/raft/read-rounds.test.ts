@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ids, voters } from '../../../test/raft/raft-network.ts';
+import { ids, voters } from '../../../test/support/raft/raft-network.ts';
 import { logIndex } from '../ids.ts';
 import { ReadRounds } from './read-rounds.ts';
 import { raftId } from './types.ts';

@@ -69,7 +69,7 @@ function dependentsOf(file: string): ReadonlySet<string> {
 
 /** Each compiled module, with those that import it. */
 const importers = new Map<string, string[]>();
-for (const folder of ['src', 'test/support', 'test/simulator', 'test/raft', 'test/paxos']) {
+for (const folder of ['src', 'test/support', 'test/simulator']) {
   const path = fileURLToPath(new URL(folder, DIST));
   for (const name of readdirSync(path, { recursive: true, encoding: 'utf8' })) {
     if (!name.endsWith('.js') || name.endsWith('.test.js')) continue;

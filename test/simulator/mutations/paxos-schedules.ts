@@ -1,5 +1,5 @@
-import { wrongSituations } from '../../paxos/hand-made.ts';
-import { runPaxos } from '../../paxos/paxos-schedule.ts';
+import { wrongSituations } from '../../support/paxos/hand-made.ts';
+import { runPaxos } from '../../support/paxos/paxos-schedule.ts';
 import type { Violation } from '../simulation.ts';
 
 /** One random schedule of requests for one key of a bucket that refuses conflicts, after those that were made by hand. */

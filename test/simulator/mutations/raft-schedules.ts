@@ -1,5 +1,5 @@
 import { messageOf } from '../../../src/contracts/errors.ts';
-import { type ChaosStep, RaftChaos } from '../../raft/raft-chaos.ts';
+import { type ChaosStep, RaftChaos } from '../../support/raft/raft-chaos.ts';
 import type { Violation } from '../simulation.ts';
 import { Dice } from '../world/chance.ts';
 

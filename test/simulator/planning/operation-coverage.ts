@@ -1,6 +1,6 @@
 /**
  * Every route and cluster command that may change data or metadata, and how a run shows that it has drawn it.
- * operation-coverage.test.ts compares these tables with the product's own, and test/simulations/ordinary-seeds.test.ts
+ * operation-coverage.test.ts compares these tables with the product's own, and test/simulator/runs/ordinary-seeds.test.ts
  * expects ordinary seeds to reach each state. Redis commands have a test of their own in `redis/`.
  */
 

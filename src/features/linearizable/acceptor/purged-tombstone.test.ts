@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { KEYS, Owner, PARTITION } from '../../../../test/paxos/paxos-owner.ts';
+import { KEYS, Owner, PARTITION } from '../../../../test/support/paxos/paxos-owner.ts';
 import { versionBy } from '../../../../test/support/paxos.ts';
 import { EMPTY_CONTAINER } from '../../../core/causality/container.ts';
 import { NO_TIMESTAMP, timestampAt } from '../../../core/causality/timestamp.ts';

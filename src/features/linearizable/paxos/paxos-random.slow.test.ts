@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { runPaxos } from '../../../../test/paxos/paxos-schedule.ts';
+import { runPaxos } from '../../../../test/support/paxos/paxos-schedule.ts';
 import { times } from '../../../../test/support/times.ts';
 
 const SCHEDULES = times({ all: 1000, long: 40_000 });

@@ -1,8 +1,8 @@
 /** For one client, a cluster behaves like a map in memory, or says that it could not: see test/one-client. */
 
 import { describe, expect, it } from 'vitest';
-import { runSeed, type SeedResult } from '../one-client/run-seed.ts';
-import { times } from '../support/times.ts';
+import { runSeed, type SeedResult } from '../../one-client/run-seed.ts';
+import { times } from '../../support/times.ts';
 
 describe('a client that waits for each response', () => {
   const seeds = Array.from({ length: times({ all: 200, long: 2000 }) }, (_, at) => at + 1);

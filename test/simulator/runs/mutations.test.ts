@@ -3,13 +3,13 @@
  * bad node. `npm run mutations` has all of them.
  */
 import { afterAll, describe, expect, it } from 'vitest';
-import { BAD_NODE_MUTATIONS } from '../simulator/mutations/bad-node-mutations.ts';
-import { Mutants } from '../simulator/mutations/mutant.ts';
-import { isSimulated } from '../simulator/mutations/mutation.ts';
-import { MUTATIONS } from '../simulator/mutations/mutations.ts';
-import { paxosSchedule } from '../simulator/mutations/paxos-schedules.ts';
-import { raftSchedule } from '../simulator/mutations/raft-schedules.ts';
-import { scenarioNamed } from '../simulator/scenarios/scenarios.ts';
+import { BAD_NODE_MUTATIONS } from '../mutations/bad-node-mutations.ts';
+import { Mutants } from '../mutations/mutant.ts';
+import { isSimulated } from '../mutations/mutation.ts';
+import { MUTATIONS } from '../mutations/mutations.ts';
+import { paxosSchedule } from '../mutations/paxos-schedules.ts';
+import { raftSchedule } from '../mutations/raft-schedules.ts';
+import { scenarioNamed } from '../scenarios/scenarios.ts';
 
 /** Longer scenarios take half a minute each. `npm run mutations` has them, and the rules have tests beside the code. */
 const REQUESTS_MAX = 2000;

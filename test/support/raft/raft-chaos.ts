@@ -1,8 +1,8 @@
 import { pack, unpack } from 'msgpackr';
-import { logIndex } from '../../src/core/ids.ts';
-import { parseRaftMessage, type RaftMessage } from '../../src/core/raft/message.ts';
-import { membersOf } from '../../src/core/raft/quorum.ts';
-import { RaftNode, type Ready } from '../../src/core/raft/raft-node.ts';
+import { logIndex } from '../../../src/core/ids.ts';
+import { parseRaftMessage, type RaftMessage } from '../../../src/core/raft/message.ts';
+import { membersOf } from '../../../src/core/raft/quorum.ts';
+import { RaftNode, type Ready } from '../../../src/core/raft/raft-node.ts';
 import {
   type Configuration,
   type Entry,
@@ -10,7 +10,7 @@ import {
   type RaftId,
   raftId,
   type StoredState,
-} from '../../src/core/raft/types.ts';
+} from '../../../src/core/raft/types.ts';
 import { bytes, raftConfig, stored, text, write } from './raft-network.ts';
 import { RaftSafety } from './raft-safety.ts';
 

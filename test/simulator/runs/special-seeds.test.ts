@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { latencyOverAllSeeds } from '../simulator/checkers/latency.ts';
-import { RACE_SCENARIOS } from '../simulator/scenarios/race-scenarios.ts';
-import { RETRY_SCENARIOS } from '../simulator/scenarios/retry-scenarios.ts';
-import { poolOfSuite, QUICK_SEEDS, RUN_OPTIONS, seeds, testSeeds } from '../simulator/seed-tests.ts';
-import { Tally } from '../simulator/totals.ts';
-import { times } from '../support/times.ts';
+import { times } from '../../support/times.ts';
+import { latencyOverAllSeeds } from '../checkers/latency.ts';
+import { RACE_SCENARIOS } from '../scenarios/race-scenarios.ts';
+import { RETRY_SCENARIOS } from '../scenarios/retry-scenarios.ts';
+import { poolOfSuite, QUICK_SEEDS, RUN_OPTIONS, seeds, testSeeds } from '../seed-tests.ts';
+import { Tally } from '../totals.ts';
 
 const pool = poolOfSuite();
 

@@ -1,19 +1,19 @@
-import { StoreError } from '../../src/contracts/errors.ts';
-import type { OutcomeListener } from '../../src/coordinator/api.ts';
-import type { RequestEvent } from '../../src/coordinator/driver/machine.ts';
-import { type NodeId, nodeId, type ObjectKey } from '../../src/core/ids.ts';
-import { MissingPages, type Page } from '../../src/core/pages/page.ts';
-import { NO_BALLOT } from '../../src/features/linearizable/paxos/ballot.ts';
+import { StoreError } from '../../../src/contracts/errors.ts';
+import type { OutcomeListener } from '../../../src/coordinator/api.ts';
+import type { RequestEvent } from '../../../src/coordinator/driver/machine.ts';
+import { type NodeId, nodeId, type ObjectKey } from '../../../src/core/ids.ts';
+import { MissingPages, type Page } from '../../../src/core/pages/page.ts';
+import { NO_BALLOT } from '../../../src/features/linearizable/paxos/ballot.ts';
 import {
   type LinearizableOutcome,
   type ProposerReply,
   QueuedRequest,
-} from '../../src/features/linearizable/proposer/key-queues.ts';
-import { PaxosRound } from '../../src/features/linearizable/proposer/paxos-round.ts';
-import type { AcceptorMessage, AcceptorReply } from '../../src/features/linearizable/proposer/phase.ts';
-import type { ProposalStorage } from '../../src/features/linearizable/proposer/proposal-storage.ts';
-import type { RoundMessage } from '../../src/features/linearizable/proposer/round-machine.ts';
-import type { RegisterOutput } from '../simulator/linearizability/linearizable-register.ts';
+} from '../../../src/features/linearizable/proposer/key-queues.ts';
+import { PaxosRound } from '../../../src/features/linearizable/proposer/paxos-round.ts';
+import type { AcceptorMessage, AcceptorReply } from '../../../src/features/linearizable/proposer/phase.ts';
+import type { ProposalStorage } from '../../../src/features/linearizable/proposer/proposal-storage.ts';
+import type { RoundMessage } from '../../../src/features/linearizable/proposer/round-machine.ts';
+import type { RegisterOutput } from '../../simulator/linearizability/linearizable-register.ts';
 import type { Client } from './paxos-clients.ts';
 import { type Owner, PARTITION } from './paxos-owner.ts';
 import type { PaxosWorld } from './paxos-world.ts';

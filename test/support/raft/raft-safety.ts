@@ -1,4 +1,4 @@
-import type { Entry, EntryId, Snapshot } from '../../src/core/raft/types.ts';
+import type { Entry, EntryId, Snapshot } from '../../../src/core/raft/types.ts';
 
 /** What a disk (or a machine) holds: everything up to the snapshot, then these entries. */
 export interface LogView {

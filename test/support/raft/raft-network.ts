@@ -1,9 +1,9 @@
 import { pack, unpack } from 'msgpackr';
-import { type LogIndex, logIndex, term } from '../../src/core/ids.ts';
-import { parseRaftMessage, type RaftMessage } from '../../src/core/raft/message.ts';
-import { RaftNode, type Ready } from '../../src/core/raft/raft-node.ts';
-import type { RaftConfig } from '../../src/core/raft/raft-state.ts';
-import { type Configuration, type Entry, type RaftId, raftId, type StoredState } from '../../src/core/raft/types.ts';
+import { type LogIndex, logIndex, term } from '../../../src/core/ids.ts';
+import { parseRaftMessage, type RaftMessage } from '../../../src/core/raft/message.ts';
+import { RaftNode, type Ready } from '../../../src/core/raft/raft-node.ts';
+import type { RaftConfig } from '../../../src/core/raft/raft-state.ts';
+import { type Configuration, type Entry, type RaftId, raftId, type StoredState } from '../../../src/core/raft/types.ts';
 
 const NO_DATA = new Uint8Array(0);
 

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { StoreError } from '../../src/contracts/errors.ts';
-import { InProcessCluster } from '../support/in-process-cluster.ts';
-import { get, put, valuesOf } from '../support/requests.ts';
-import { runs } from '../support/times.ts';
+import { StoreError } from '../../../src/contracts/errors.ts';
+import { InProcessCluster } from '../../support/in-process-cluster.ts';
+import { get, put, valuesOf } from '../../support/requests.ts';
+import { runs } from '../../support/times.ts';
 
 /**
  * Random work on a small cluster under random faults, against one promise: what was acknowledged by w replicas is read

@@ -1,6 +1,6 @@
-import { checkLinearizable, describeViolation } from '../simulator/linearizability/check-linearizable.ts';
-import { linearizableRegister } from '../simulator/linearizability/linearizable-register.ts';
-import { Dice } from '../simulator/world/chance.ts';
+import { checkLinearizable, describeViolation } from '../../simulator/linearizability/check-linearizable.ts';
+import { linearizableRegister } from '../../simulator/linearizability/linearizable-register.ts';
+import { Dice } from '../../simulator/world/chance.ts';
 import { KEYS } from './paxos-owner.ts';
 import { PaxosWorld, type WorldOptions } from './paxos-world.ts';
 

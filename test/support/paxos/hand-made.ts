@@ -1,12 +1,12 @@
-import { actorOf, type Dot } from '../../src/core/causality/dot.ts';
-import type { Sibling } from '../../src/core/causality/sibling-list.ts';
-import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../../src/core/causality/timestamp.ts';
-import { epoch, logIndex, memberNumber, type NodeId, nodeId } from '../../src/core/ids.ts';
-import { DELETE } from '../../src/core/key-change.ts';
-import { withoutExpired } from '../../src/core/reduction/reduction.ts';
-import { TIMEOUT_MS_MAX } from '../../src/core/timeout.ts';
-import { GENERATED_PREFIX } from '../../src/core/versions/receipt.ts';
-import { headWithReceipts } from '../../src/core/versions/version.ts';
+import { actorOf, type Dot } from '../../../src/core/causality/dot.ts';
+import type { Sibling } from '../../../src/core/causality/sibling-list.ts';
+import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../../../src/core/causality/timestamp.ts';
+import { epoch, logIndex, memberNumber, type NodeId, nodeId } from '../../../src/core/ids.ts';
+import { DELETE } from '../../../src/core/key-change.ts';
+import { withoutExpired } from '../../../src/core/reduction/reduction.ts';
+import { TIMEOUT_MS_MAX } from '../../../src/core/timeout.ts';
+import { GENERATED_PREFIX } from '../../../src/core/versions/receipt.ts';
+import { headWithReceipts } from '../../../src/core/versions/version.ts';
 import {
   type AcceptorState,
   acceptNack,
@@ -16,14 +16,14 @@ import {
   floorAfterLoss,
   type PromiseReply,
   prepareNack,
-} from '../../src/features/linearizable/paxos/acceptor.ts';
-import { type Ballot, ballotOf, NO_BALLOT } from '../../src/features/linearizable/paxos/ballot.ts';
-import { Electorate } from '../../src/features/linearizable/paxos/electorate.ts';
-import { KeyHistory } from '../../src/features/linearizable/paxos/key-history.ts';
-import type { PlainWrite } from '../../src/features/linearizable/paxos/linearizable-write.ts';
-import { type ProposedRequest, Proposer, type Step } from '../../src/features/linearizable/paxos/proposer.ts';
-import { RoundMachine } from '../../src/features/linearizable/proposer/round-machine.ts';
-import { knowing, swapFor, versionBy } from '../support/paxos.ts';
+} from '../../../src/features/linearizable/paxos/acceptor.ts';
+import { type Ballot, ballotOf, NO_BALLOT } from '../../../src/features/linearizable/paxos/ballot.ts';
+import { Electorate } from '../../../src/features/linearizable/paxos/electorate.ts';
+import { KeyHistory } from '../../../src/features/linearizable/paxos/key-history.ts';
+import type { PlainWrite } from '../../../src/features/linearizable/paxos/linearizable-write.ts';
+import { type ProposedRequest, Proposer, type Step } from '../../../src/features/linearizable/paxos/proposer.ts';
+import { RoundMachine } from '../../../src/features/linearizable/proposer/round-machine.ts';
+import { knowing, swapFor, versionBy } from '../paxos.ts';
 import { KEYS, PARTITION } from './paxos-owner.ts';
 
 const OWNERS = ['a', 'b', 'c'] as const;

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { OPERATION_STATES } from '../simulator/planning/operation-coverage.ts';
-import { poolOfSuite, seeds, testSeeds } from '../simulator/seed-tests.ts';
-import { Tally } from '../simulator/totals.ts';
-import { times } from '../support/times.ts';
+import { times } from '../../support/times.ts';
+import { OPERATION_STATES } from '../planning/operation-coverage.ts';
+import { poolOfSuite, seeds, testSeeds } from '../seed-tests.ts';
+import { Tally } from '../totals.ts';
 
 const ORDINARY_SEEDS = times({ all: 25, long: 100 });
 

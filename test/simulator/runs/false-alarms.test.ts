@@ -1,5 +1,5 @@
 import { describe } from 'vitest';
-import { FALSE_ALARMS } from '../simulator/scenarios/seeds.ts';
-import { poolOfSuite, testSavedPlans } from '../simulator/seed-tests.ts';
+import { FALSE_ALARMS } from '../scenarios/seeds.ts';
+import { poolOfSuite, testSavedPlans } from '../seed-tests.ts';
 
 describe('schedules on which a checker once raised a false alarm', () => testSavedPlans(poolOfSuite(), FALSE_ALARMS));

@@ -1,11 +1,11 @@
-import { StoreError } from '../../src/contracts/errors.ts';
-import type { MetaChange, Sequence, Store } from '../../src/contracts/ports.ts';
-import { ByteReader, ByteWriter } from '../../src/core/bytes.ts';
-import { type Container, EMPTY_CONTAINER, mergeRemote } from '../../src/core/causality/container.ts';
-import { type Actor, actorOf } from '../../src/core/causality/dot.ts';
-import { addDots, type DotSet, EMPTY_DOTS, hasDot, lastCounter } from '../../src/core/causality/dot-set.ts';
-import type { Timestamp } from '../../src/core/causality/timestamp.ts';
-import { NO_TIMESTAMP } from '../../src/core/causality/timestamp.ts';
+import { StoreError } from '../../../src/contracts/errors.ts';
+import type { MetaChange, Sequence, Store } from '../../../src/contracts/ports.ts';
+import { ByteReader, ByteWriter } from '../../../src/core/bytes.ts';
+import { type Container, EMPTY_CONTAINER, mergeRemote } from '../../../src/core/causality/container.ts';
+import { type Actor, actorOf } from '../../../src/core/causality/dot.ts';
+import { addDots, type DotSet, EMPTY_DOTS, hasDot, lastCounter } from '../../../src/core/causality/dot-set.ts';
+import type { Timestamp } from '../../../src/core/causality/timestamp.ts';
+import { NO_TIMESTAMP } from '../../../src/core/causality/timestamp.ts';
 import {
   type Epoch,
   logIndex,
@@ -15,22 +15,22 @@ import {
   type ObjectKey,
   objectKey,
   partition,
-} from '../../src/core/ids.ts';
-import { reduce } from '../../src/core/reduction/reduction.ts';
+} from '../../../src/core/ids.ts';
+import { reduce } from '../../../src/core/reduction/reduction.ts';
 import {
   type AcceptorReplica,
   Acceptors,
   type ReplyAfterFlush,
-} from '../../src/features/linearizable/acceptor/acceptors.ts';
-import { KeyHistories } from '../../src/features/linearizable/acceptor/key-histories.ts';
-import { readPromiseReply, writePromiseReply } from '../../src/features/linearizable/acceptor/paxos-messages.ts';
-import { PromiseStore } from '../../src/features/linearizable/acceptor/promise-store.ts';
-import { ReceiptArchive } from '../../src/features/linearizable/archive/receipt-archive.ts';
-import { ballotOf } from '../../src/features/linearizable/paxos/ballot.ts';
-import { type ChunkId, ReceiptChunk } from '../../src/features/linearizable/paxos/receipt-chunk.ts';
-import { OwnVersions } from '../../src/features/linearizable/proposer/own-versions.ts';
-import type { AcceptorMessage, AcceptorReply } from '../../src/features/linearizable/proposer/phase.ts';
-import { HybridClock } from '../../src/replica/hybrid-clock.ts';
+} from '../../../src/features/linearizable/acceptor/acceptors.ts';
+import { KeyHistories } from '../../../src/features/linearizable/acceptor/key-histories.ts';
+import { readPromiseReply, writePromiseReply } from '../../../src/features/linearizable/acceptor/paxos-messages.ts';
+import { PromiseStore } from '../../../src/features/linearizable/acceptor/promise-store.ts';
+import { ReceiptArchive } from '../../../src/features/linearizable/archive/receipt-archive.ts';
+import { ballotOf } from '../../../src/features/linearizable/paxos/ballot.ts';
+import { type ChunkId, ReceiptChunk } from '../../../src/features/linearizable/paxos/receipt-chunk.ts';
+import { OwnVersions } from '../../../src/features/linearizable/proposer/own-versions.ts';
+import type { AcceptorMessage, AcceptorReply } from '../../../src/features/linearizable/proposer/phase.ts';
+import { HybridClock } from '../../../src/replica/hybrid-clock.ts';
 
 /** Both keys are in it. */
 export const PARTITION = partition(0);

@@ -1,23 +1,23 @@
-import type { OutcomeListener } from '../../src/coordinator/api.ts';
-import { type Dot, sameDot } from '../../src/core/causality/dot.ts';
-import type { Sibling } from '../../src/core/causality/sibling-list.ts';
-import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../../src/core/causality/timestamp.ts';
-import type { ObjectKey } from '../../src/core/ids.ts';
-import { DELETE, type Delete, type Put } from '../../src/core/key-change.ts';
-import { TIMEOUT_MS_MAX } from '../../src/core/timeout.ts';
-import { GENERATED_PREFIX } from '../../src/core/versions/receipt.ts';
-import { decodeVersion, headOf } from '../../src/core/versions/version.ts';
-import { receiptsIn } from '../../src/features/linearizable/paxos/linearizable-receipts.ts';
+import type { OutcomeListener } from '../../../src/coordinator/api.ts';
+import { type Dot, sameDot } from '../../../src/core/causality/dot.ts';
+import type { Sibling } from '../../../src/core/causality/sibling-list.ts';
+import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../../../src/core/causality/timestamp.ts';
+import type { ObjectKey } from '../../../src/core/ids.ts';
+import { DELETE, type Delete, type Put } from '../../../src/core/key-change.ts';
+import { TIMEOUT_MS_MAX } from '../../../src/core/timeout.ts';
+import { GENERATED_PREFIX } from '../../../src/core/versions/receipt.ts';
+import { decodeVersion, headOf } from '../../../src/core/versions/version.ts';
+import { receiptsIn } from '../../../src/features/linearizable/paxos/linearizable-receipts.ts';
 import {
   hasClientKey,
   type LinearizableWrite,
   writeDotOf,
-} from '../../src/features/linearizable/paxos/linearizable-write.ts';
-import type { ProposerReply } from '../../src/features/linearizable/proposer/key-queues.ts';
-import type { Held, RegisterInput, RegisterOutput } from '../simulator/linearizability/linearizable-register.ts';
-import type { Operation } from '../simulator/linearizability/model.ts';
-import type { Dice } from '../simulator/world/chance.ts';
-import { swapFor } from '../support/paxos.ts';
+} from '../../../src/features/linearizable/paxos/linearizable-write.ts';
+import type { ProposerReply } from '../../../src/features/linearizable/proposer/key-queues.ts';
+import type { Held, RegisterInput, RegisterOutput } from '../../simulator/linearizability/linearizable-register.ts';
+import type { Operation } from '../../simulator/linearizability/model.ts';
+import type { Dice } from '../../simulator/world/chance.ts';
+import { swapFor } from '../paxos.ts';
 
 const MINUTE_MS = 60_000;
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { fiftyNodes, twoCentres } from '../simulator/scenarios/centre-scenarios.ts';
-import { poolOfSuite, RUN_OPTIONS } from '../simulator/seed-tests.ts';
+import { fiftyNodes, twoCentres } from '../scenarios/centre-scenarios.ts';
+import { poolOfSuite, RUN_OPTIONS } from '../seed-tests.ts';
 
 const pool = poolOfSuite();
 
