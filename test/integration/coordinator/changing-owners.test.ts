@@ -27,7 +27,7 @@ const CASES: readonly Case[] = [
   },
 ];
 
-it.each(CASES)('while $what, a read shows nothing that the next owner lacks (monotonic-reads)', async (one) => {
+it.each(CASES)('while $what, a read returns nothing that the next owner lacks (monotonic-reads)', async (one) => {
   const cluster = new InProcessCluster(one);
   await cluster.start();
   const { api, membership } = cluster.node('n2');

@@ -37,7 +37,7 @@ beforeEach(async () => {
   outsider = cluster.ids.find((id) => !owners.includes(id)) ?? '';
 });
 
-it('a hot key does not wait behind cold ones, which take only their share of the threads', async () => {
+it('a hot key does not wait behind cold keys, which use only their share of the threads', async () => {
   await cluster.settle(keysAt(outsider).get(get('hot', { r: 3 })));
   hanging = owners;
   const cold = Promise.all(['a', 'b', 'c', 'd'].map((key) => keysAt(outsider).get(get(key, { r: 3 }))));

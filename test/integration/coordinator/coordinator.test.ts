@@ -18,7 +18,7 @@ describe('a coordinator', () => {
   const ownersOf = (key: string) => cluster.node('n1').api.ringOf('b', key).owners;
   const strangerTo = (key: string) => cluster.ids.find((id) => !ownersOf(key).includes(id)) ?? '';
 
-  it('serves every key at every node, whoever owns it', async () => {
+  it('serves every key at every node, whichever nodes own it', async () => {
     for (const [i, node] of cluster.ids.entries()) {
       for (const [j, other] of cluster.ids.entries()) {
         const key = `every-${i}-${j}`;
@@ -35,18 +35,18 @@ describe('a coordinator', () => {
     }
   });
 
-  it('answers for a key that was never written, with a context', async () => {
+  it('returns a context for a key that was never written', async () => {
     const found = await read('n1', get('never'));
     expect(found.siblings).toEqual([]);
     expect(found.context).not.toBe('');
   });
 
-  it('lets one blind write after another overwrite, whichever nodes they come to', async () => {
+  it('lets sequential blind writes overwrite each other, whichever nodes receive them', async () => {
     for (const [i, node] of cluster.ids.entries()) await write(node, put('blind', `${i}`));
     expect(valuesOf(await read('n2', get('blind', { r: 'all' })))).toEqual(['4']);
   });
 
-  it('deletes, so that nothing is left in any store', async () => {
+  it('deletes a key without leaving data in any store', async () => {
     await write('n1', put('gone', 'v', { w: 'all' }));
     const { context } = await read('n2', get('gone'));
     await write('n3', remove('gone', { context, w: 'all' }));
@@ -58,7 +58,7 @@ describe('a coordinator', () => {
     expect(left()).toEqual([]);
   });
 
-  it('keeps what two writers wrote on the same context side by side, on every owner', async () => {
+  it('keeps two writes with the same context as siblings on every owner', async () => {
     const { context } = await write('n1', put('two', 'first', { w: 'all' }));
     await Promise.all([
       write('n2', put('two', 'left', { context, w: 'all' })),
@@ -73,7 +73,7 @@ describe('a coordinator', () => {
     expect(valuesOf(await read('n1', get('two', { r: 'all' })))).toEqual(['merged']);
   });
 
-  it('leaves two siblings, however often two writers with stale contexts take turns (replace-only-seen)', async () => {
+  it('keeps two siblings, however often two writers with stale contexts alternate (replace-only-seen)', async () => {
     let [left, right] = [(await read('n1', get('turns'))).context, (await read('n2', get('turns'))).context];
     for (let i = 0; i < 10; i++) {
       left = (await write('n1', put('turns', `left ${i}`, { context: left }))).context;
@@ -82,7 +82,7 @@ describe('a coordinator', () => {
     expect([...valuesOf(await read('n3', get('turns', { r: 'all' })))].sort()).toEqual(['left 9', 'right 9']);
   });
 
-  it('refuses a context of another key, of another cluster, or a damaged one, and stores nothing (signed-contexts)', async () => {
+  it('rejects a context that is damaged or belongs to another key or cluster, and stores nothing (signed-contexts)', async () => {
     const { context } = await write('n1', put('token', 'v'));
     const other = await write('n1', put('token-other', 'v'));
     const foreign = tokenMacs('other', new Uint8Array(32));
@@ -103,7 +103,7 @@ describe('a coordinator', () => {
     expect(valuesOf(await read('n3', get('token', { r: 'all' })))).toEqual(['v']);
   });
 
-  it('names the level that is above n, and lowers nothing (exact-quorums)', async () => {
+  it('names the quorum that exceeds n, and does not lower it (exact-quorums)', async () => {
     expect(await errorOf(read('n1', get('k', { r: 4 })))).toMatchObject({
       code: 'bad-parameter',
       details: { field: 'r' },
@@ -119,7 +119,7 @@ describe('a coordinator', () => {
     expect(await errorOf(write('n1', put('k', 'v', { w: 1, pw: 2 })))).toMatchObject({ details: { field: 'pw' } });
   });
 
-  it('takes the levels from the request, else from the bucket, else from the cluster', async () => {
+  it('takes the quorums from the request, then from the bucket, then from the cluster', async () => {
     await cluster.settle(cluster.node('n1').api.putBucket('b', { w: 'all', r: 1 }, 2000));
     await cluster.until(() => cluster.node('n2').membership.view?.epoch === 2, 'the change to reach n2');
     expect((await write('n2', put('levels', 'v'))).quorum.required).toBe(3);
@@ -130,7 +130,7 @@ describe('a coordinator', () => {
     expect((await write('n2', put('levels', 'v'))).quorum.required).toBe(2);
   });
 
-  it('returns what the coordinating replica holds, when asked, from a node that owns nothing of it too', async () => {
+  it('returns the values of the coordinating replica on request, even through a node that is not an owner', async () => {
     const { context } = await write('n1', put('return', 'one'));
     await write('n1', put('return', 'two', { context, w: 'all' }));
     const node = strangerTo('return');
@@ -139,7 +139,7 @@ describe('a coordinator', () => {
     expect((await write(node, put('return', 'four'))).siblings).toBeUndefined();
   });
 
-  it('shows one sibling by its dot, with a context that covers it alone', async () => {
+  it('returns one sibling by its dot, with a context that covers only that sibling', async () => {
     const { context } = await write('n1', put('dot', 'base'));
     for (const value of ['one', 'two']) await write('n2', put('dot', value, { context }));
     const [first, second] = (await read('n3', get('dot'))).siblings;
@@ -154,7 +154,7 @@ describe('a coordinator', () => {
     expect(valuesOf(await read('n1', get('dot', { r: 'all' })))).toHaveLength(3);
   });
 
-  it('refuses one sibling too many, and has not stored it', async () => {
+  it('rejects a write above the sibling limit, and does not store it', async () => {
     const { context } = await read('n1', get('many'));
     const limit = cluster.config.limits.siblings;
     for (let i = 0; i < limit; i++) await write('n1', put('many', `${i}`, { context, w: 'all' }));

@@ -69,7 +69,7 @@ async function mend(node: string): Promise<void> {
 describe('a write of a key that its first owner cannot read', () => {
   beforeEach(() => start({}, 1));
 
-  it('is coordinated by another owner when it is blind, wherever it was asked', async () => {
+  it('is coordinated by another owner if it is blind, whichever node received it', async () => {
     for (const [place, node] of owners.entries()) {
       forwards = [];
       expect(counted(await write(node, `value ${place}`))).toEqual([2, 0]);
@@ -79,7 +79,7 @@ describe('a write of a key that its first owner cannot read', () => {
     expect(valuesOf(await read(owner(1)))).toEqual(['value 2']);
   });
 
-  it('is coordinated by another owner when it has a context and is asked where the damage is', async () => {
+  it('is coordinated by another owner if it has a context and the damaged owner received it', async () => {
     isMendable = true;
     const { context } = await read(owner(1));
     isMendable = false;
@@ -91,7 +91,7 @@ describe('a write of a key that its first owner cannot read', () => {
     expect(valuesOf({ siblings: removed.siblings ?? [] })).toEqual(['after']);
   });
 
-  it('is left to another owner when it is an increment that may be a late copy', async () => {
+  it('is passed to another owner if it is an increment that may be a late duplicate', async () => {
     const change = { kind: 'operate', operation: { type: 'counter', steps: [increment(1)] } } as const;
     await cluster.settle(api(owner(1)).keys.write(remove(KEY)));
     forwards = [];
@@ -99,7 +99,7 @@ describe('a write of a key that its first owner cannot read', () => {
     expect(forwards).toEqual([owner(1)]);
   });
 
-  it('is stored once, and nothing of it where it was refused (hedge-same-write)', async () => {
+  it('is stored once, and not at the owner that rejected it (hedge-same-write)', async () => {
     const before = clocks();
     // Neither replication nor a hint brings the first owner the write that it refused to coordinate.
     const { loses } = cluster;
@@ -113,7 +113,7 @@ describe('a write of a key that its first owner cannot read', () => {
     for (const node of owners) expect(valuesOf(await read(node, { r: 'all' }))).toEqual(['after']);
   });
 
-  it('leaves a hint for that owner, which stays until the record is mended (hint-for-slow-owner)', async () => {
+  it('leaves a hint for that owner, which is kept until the record is repaired (hint-for-slow-owner)', async () => {
     const others = owners.slice(1);
     await write(owner(1), 'after', { sloppy: false });
     await cluster.pass(100);
@@ -125,7 +125,7 @@ describe('a write of a key that its first owner cannot read', () => {
     expect(valuesOf(await read(owner(0), { r: 1 }))).toEqual(['after']);
   });
 
-  it('fails as unknown when the damaged owner is needed and nobody stands in for it', async () => {
+  it('fails with an unknown outcome if the damaged owner is needed and has no fallback', async () => {
     expect(await errorOf(write(owner(1), 'after', { w: 'all' }))).toMatchObject({
       code: 'quorum-not-met',
       details: { outcome: 'unknown', failed: [{ node: owner(0), reason: expect.stringContaining('damaged') }] },
@@ -133,8 +133,8 @@ describe('a write of a key that its first owner cannot read', () => {
   });
 });
 
-describe('an owner whose disk is behind', () => {
-  it('refuses writes itself, and leaves them to no other: it would get them back', async () => {
+describe('an owner whose disk is overloaded', () => {
+  it('rejects writes instead of delegating them, since they would be replicated back to it', async () => {
     await start({}, 0);
     Object.defineProperty(cluster.store(owner(0)), 'isBehind', { get: () => true });
     expect(await errorOf(write(owner(0), 'after'))).toMatchObject({
@@ -146,11 +146,11 @@ describe('an owner whose disk is behind', () => {
   });
 });
 
-describe('where fallbacks can stand in', () => {
+describe('if fallbacks are available', () => {
   beforeEach(() => start({ nodes: 5, n: 3 }, 1));
   const fallbacks = () => cluster.ids.filter((id) => !owners.includes(id));
 
-  it('one of them keeps the write for the owner with the damaged record, and delivers it once that is mended', async () => {
+  it('a fallback keeps the write for the owner with the damaged record, and delivers it after the repair', async () => {
     expect(counted(await write(fallbacks()[0] ?? '', 'after', { w: 'all' }))).toEqual([2, 1]);
     expect(hintsAt(fallbacks())).toBe(1);
     await cluster.pass(5000);
@@ -164,7 +164,7 @@ describe('where fallbacks can stand in', () => {
 describe('a write of a key that no owner can read', () => {
   beforeEach(() => start({}, 3));
 
-  it('is refused as not applied, with the reason of each, and stored nowhere (honest-outcomes)', async () => {
+  it('is rejected as not applied, with the reason of each owner, and stored nowhere (honest-outcomes)', async () => {
     const before = clocks();
     for (const node of owners) {
       const error = await errorOf(write(node, 'after', { w: 1 }));

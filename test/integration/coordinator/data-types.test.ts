@@ -38,7 +38,7 @@ describe('counters, sets and maps', () => {
     for (const other of cluster.ids) if (other !== id) cluster[by](id, other);
   };
 
-  it('count what all nodes add at once', async () => {
+  it('count concurrent additions from all nodes', async () => {
     const all = cluster.ids.flatMap((node) => [1, 2, 3].map((by) => ({ node, by })));
     await cluster.settle(
       Promise.all(
@@ -48,7 +48,7 @@ describe('counters, sets and maps', () => {
     expect(await value('many')).toBe(18);
   });
 
-  it('are shown and deleted as a whole by the dot that stands for them', async () => {
+  it('are read and deleted as a whole by the dot that represents them', async () => {
     for (const node of cluster.ids) await write(change('counter', 'dot', [increment(1)]), node);
     await cluster.pass(100);
     const [whole] = (await read(get('dot'))).siblings;
@@ -58,7 +58,7 @@ describe('counters, sets and maps', () => {
     expect(await value('dot')).toBeUndefined();
   });
 
-  it('count a repeated increment once, however many others come between, and wherever it comes again', async () => {
+  it('count a retried increment once, however many others come between, and whichever node receives the retry', async () => {
     const once = change('counter', 'once', [increment(1000)], { idempotencyKey: 'once' });
     await write(once);
     for (let i = 0; i < 50; i++)
@@ -69,7 +69,7 @@ describe('counters, sets and maps', () => {
     expect(await errorOf(write(other))).toMatchObject({ code: 'idempotency-mismatch' });
   });
 
-  it('that are large are whole at each owner that has acknowledged an operation, though it had missed the one before', async () => {
+  it('that are large are complete at each owner that acknowledged an operation, even if it missed the previous one', async () => {
     const members = Array.from({ length: 200 }, (_, i) => `member ${i}`);
     await write(
       change(
@@ -89,7 +89,7 @@ describe('counters, sets and maps', () => {
     }
   });
 
-  it('answer a repeated operation with a context that covers all that the first had added', async () => {
+  it('return a context for a retried operation that covers everything the first attempt added', async () => {
     const both = change('set', 'again', [add('a'), add('b')], { idempotencyKey: 'both' });
     await write(both);
     const { context } = await write(both, 'n2');
@@ -97,7 +97,7 @@ describe('counters, sets and maps', () => {
     expect(await value('again')).toEqual(['a']);
   });
 
-  it('take back an increment that was repeated on the other side of a split', async () => {
+  it('undo the duplicate of an increment that was retried on the other side of a network partition', async () => {
     const once = change('counter', 'split', [increment(5)], { idempotencyKey: 'a', w: 1, sloppy: false });
     cutOff('n3', 'cut');
     await cluster.pass(1500);
@@ -113,7 +113,7 @@ describe('counters, sets and maps', () => {
     expect(await value('split')).toBe(8);
   });
 
-  it('count on after every node has started again, with no more to remember than before', async () => {
+  it('continue to count after every node restarts, without more metadata than before', async () => {
     for (let round = 0; round < 3; round++) {
       for (const node of cluster.ids) {
         await write(change('counter', 'restarts', [increment(1)]), node);
@@ -129,7 +129,7 @@ describe('counters, sets and maps', () => {
     expect(shown?.merged?.dots).toHaveLength(3);
   });
 
-  it('remove what the client had seen, and not what came meanwhile', async () => {
+  it('remove the elements that the client read, and keep concurrent additions', async () => {
     await write(change('set', 'tags', [add('old'), add('both')]));
     const { context } = await read(get('tags'));
     await write(change('set', 'tags', [add('both'), add('new')]), 'n2');
@@ -142,27 +142,24 @@ describe('counters, sets and maps', () => {
   it.each([
     ['a field', removal(undefined, 'milk')],
     ['the key', undefined],
-  ])(
-    'lose of a counter what the removal of %s had seen, and not what came meanwhile, whoever coordinates which',
-    async (what, step) => {
-      for (const [i, adder] of cluster.ids.entries()) {
-        for (const remover of cluster.ids) {
-          for (const from of ['read', 'write']) {
-            const key = `${what} ${i} ${remover} ${from}`;
-            const milk = (by: number) => change('map', key, [increment(by, 'milk')], { ttlMs: 3_600_000 });
-            const written = await write(milk(3), adder);
-            const { context } = from === 'read' ? await read(get(key), remover) : written;
-            await write(milk(1), adder);
-            const request = step === undefined ? remove(key) : change('map', key, [step], { ttlMs: 3_600_000 });
-            await write({ ...request, context }, remover);
-            expect(await value(key)).toEqual({ milk: 1 });
-          }
+  ])('subtract only the increments that the removal of %s had seen, whichever nodes coordinate', async (what, step) => {
+    for (const [i, adder] of cluster.ids.entries()) {
+      for (const remover of cluster.ids) {
+        for (const from of ['read', 'write']) {
+          const key = `${what} ${i} ${remover} ${from}`;
+          const milk = (by: number) => change('map', key, [increment(by, 'milk')], { ttlMs: 3_600_000 });
+          const written = await write(milk(3), adder);
+          const { context } = from === 'read' ? await read(get(key), remover) : written;
+          await write(milk(1), adder);
+          const request = step === undefined ? remove(key) : change('map', key, [step], { ttlMs: 3_600_000 });
+          await write({ ...request, context }, remover);
+          expect(await value(key)).toEqual({ milk: 1 });
         }
       }
-    },
-  );
+    }
+  });
 
-  it('lose it also where the owner that has counted on hears of the removal last, or has started again', async () => {
+  it('subtract them even if the owner with later increments receives the removal last, or has restarted', async () => {
     const milk = (by: number, more?: Partial<WriteRequest>) => change('map', 'cart', [increment(by, 'milk')], more);
     await write(milk(3), 'n3');
     const { context } = await read(get('cart'));
@@ -182,7 +179,7 @@ describe('counters, sets and maps', () => {
     expect(await value('cart')).toBeUndefined();
   });
 
-  it('remove also what only another owner has yet', async () => {
+  it('also remove elements that only another owner has so far', async () => {
     cutOff('n3', 'cut');
     await cluster.pass(1500);
     const { context } = await write(change('set', 'late', [add('x')], { w: 1, sloppy: false }), 'n3');
@@ -217,7 +214,7 @@ describe('counters, sets and maps', () => {
     expect(await errorOf(write(change('counter', 'typed', [increment(1)])))).toMatchObject({ code: 'wrong-type' });
   });
 
-  it('stay beside a value that was written on the other side of a split, and are read apart', async () => {
+  it('coexist with a value written on the other side of a network partition, and are read separately', async () => {
     cutOff('n3', 'cut');
     await cluster.pass(1500);
     await write(put('mixed', '"v"', { w: 1, sloppy: false }), 'n3');
@@ -236,7 +233,7 @@ describe('counters, sets and maps', () => {
     expect((await read(get('mixed', { r: 'all' }))).siblings).toEqual([]);
   });
 
-  it('do not come back when an operation from before their delete is repeated', async () => {
+  it('do not reappear if an operation from before their delete is retried', async () => {
     const once = change('counter', 'deleted', [increment(7)], { idempotencyKey: 'a' });
     await write(once);
     await write(remove('deleted'), 'n2');
@@ -244,7 +241,7 @@ describe('counters, sets and maps', () => {
     expect(await value('deleted')).toBeUndefined();
   });
 
-  it('nor when their delete goes to an owner that has not heard of the operation yet', async () => {
+  it('do not reappear if their delete goes to an owner that has not yet received the operation', async () => {
     cutOff('n3', 'cut');
     await cluster.pass(1500);
     const once = change('counter', 'unheard', [increment(7)], { idempotencyKey: 'a' });
@@ -262,7 +259,7 @@ describe('counters, sets and maps', () => {
     expect(await value('unheard')).toBeUndefined();
   });
 
-  it('expire as a whole, when their last write says', async () => {
+  it('expire as a whole, at the time set by their last write', async () => {
     await write(change('counter', 'brief', [increment(1)], { ttlMs: 3000 }), 'n1');
     await cluster.pass(2000);
     await write(change('counter', 'brief', [increment(1)], { ttlMs: 3000 }), 'n2');
@@ -275,7 +272,7 @@ describe('counters, sets and maps', () => {
     expect(await value('brief')).toBe(1);
   });
 
-  it('lose nothing where the last write wins', async () => {
+  it('lose no updates under last-write-wins', async () => {
     const bucket = 'last';
     await cluster.settle(cluster.node('n1').api.putBucket(bucket, { conflict: 'lww' }, 2000));
     await cluster.pass(100);
@@ -285,7 +282,7 @@ describe('counters, sets and maps', () => {
     expect(await value('s', { bucket })).toEqual(['n1', 'n2', 'n3']);
   });
 
-  it('are limited in size, and can always be made smaller', async () => {
+  it('are limited in size, and can always shrink', async () => {
     const members = (from: number) => Array.from({ length: 1000 }, (_, i) => add(`${'m'.repeat(900)}${from + i}`));
     await write(change('set', 'large', members(0)));
     const error = await errorOf(write(change('set', 'large', members(1000))));
@@ -300,7 +297,7 @@ describe('counters, sets and maps', () => {
     expect(await value('max')).toBe(0);
   });
 
-  it('are taken by nodes that stand in for all owners, without losing or repeating anything', async () => {
+  it('are accepted by fallbacks for all owners, without lost or duplicated operations', async () => {
     const five = new InProcessCluster({ nodes: 5, n: 2, partitions: 1 });
     await five.start();
     const api = (node: string) => five.node(node).api;

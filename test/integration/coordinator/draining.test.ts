@@ -21,7 +21,7 @@ beforeEach(async () => {
 });
 
 describe('a leader of the metadata group', () => {
-  it('that drains has another node lead, serves on, and is not ready', async () => {
+  it('transfers leadership when it drains, keeps serving, and is not ready', async () => {
     const leader = leaderAt('n1') ?? '';
     expect(api(leader).drain(true)).toEqual({
       node: leader,
@@ -36,7 +36,7 @@ describe('a leader of the metadata group', () => {
     expect(api(leader).notReady()).toBeUndefined();
   });
 
-  it('that stops has another node lead first, so that nobody waits for a time-out', async () => {
+  it('transfers leadership before it stops, so that no node waits for a timeout', async () => {
     const leader = leaderAt('n1') ?? '';
     cluster.node(leader).drain();
     await cluster.settle(cluster.node(leader).settle(10_000), QUICK_MS);
@@ -44,7 +44,7 @@ describe('a leader of the metadata group', () => {
     expect(isLedByAnother(leader)()).toBe(true);
   });
 
-  it('that stops does not wait where nobody can take over, and not for long where nobody does', async () => {
+  it('stops immediately if no node can take over, and soon if no node does', async () => {
     const leader = leaderAt('n1') ?? '';
     cluster.loses = (from) => from === leader;
     cluster.node(leader).drain();
@@ -56,8 +56,8 @@ describe('a leader of the metadata group', () => {
   });
 });
 
-describe('a node without which partitions have no quorum', () => {
-  it('waits for the others that could keep it: of two nodes that drain, one at a time', async () => {
+describe('a node that partitions need for their quorum', () => {
+  it('waits for other nodes that could keep the quorum, so that two nodes drain one at a time', async () => {
     const three = new InProcessCluster({ nodes: 3, n: 3, partitions: 8 });
     await three.start();
     const { api: n2 } = three.node('n2');
@@ -78,7 +78,7 @@ describe('a node without which partitions have no quorum', () => {
     );
   });
 
-  it('says so where there are too few owners, and waits for nobody', async () => {
+  it('reports that there are too few owners, and does not wait', async () => {
     const two = new InProcessCluster({ nodes: 2, n: 2, partitions: 8 });
     await two.start();
     await two.until(() => two.node('n2').api.drain(true).waitsFor.length === 0, 'the lead to be handed over');
@@ -102,7 +102,7 @@ describe('the processes of a machine that holds two replicas', () => {
 });
 
 describe('a node with hints', () => {
-  it('names the owners that it waits for, until they have them', async () => {
+  it('names the owners that it waits for, until they have received the hints', async () => {
     const owned = Array.from({ length: 100 }, (_, i) => `key-${i}`).find((key) =>
       api('n1')
         .ringOf('b', key)

@@ -11,7 +11,7 @@ describe('a value that expires', () => {
   const read = (request: GetRequest, node = 'n1') => cluster.settle(cluster.node(node).api.keys.get(request));
   const objects = () => cluster.ids.map((id) => cluster.store(id).stats().objects);
 
-  it('is shown up to its time and never after, and leaves every disk by itself', async () => {
+  it('is returned until its expiry and never after, and is removed from every disk automatically', async () => {
     const before = objects();
     await write(put('session', 'v', { ttlMs: 3000, w: 'all' }));
     await cluster.pass(2900);
@@ -23,7 +23,7 @@ describe('a value that expires', () => {
     expect(objects()).toEqual(before);
   });
 
-  it('does not come back from an owner that was away when it expired', async () => {
+  it('does not reappear from an owner that was unreachable when it expired', async () => {
     await write(put('away', 'v', { ttlMs: 2000, w: 'all' }));
     await cluster.stop('n3');
     await cluster.pass(4000);
@@ -33,7 +33,7 @@ describe('a value that expires', () => {
     expect(cluster.log.filter((line) => line.includes('differs from another owner'))).toEqual([]);
   });
 
-  it('is not kept for an owner that is away, which learns of it all the same', async () => {
+  it('is not kept for an unreachable owner, which still learns of the write', async () => {
     await cluster.stop('n3');
     await cluster.pass(1500);
     await write(put('hinted', 'v'.repeat(5000), { ttlMs: 3000 }));
@@ -48,7 +48,7 @@ describe('a value that expires', () => {
     await cluster.until(() => cluster.node('n3').api.sync().partitions.length === 0, 'equal clocks');
   });
 
-  it('gets the time to live of its bucket, unless it has one of its own', async () => {
+  it('gets the ttl of its bucket, unless it has its own', async () => {
     await cluster.settle(cluster.node('n1').api.putBucket('brief', { ttl: '2s' }, 2000));
     await write(put('own', 'own', { bucket: 'brief', ttlMs: 60_000 }));
     await write(put('bucket', 'bucket', { bucket: 'brief' }));
@@ -57,7 +57,7 @@ describe('a value that expires', () => {
     expect(valuesOf(await read(get('bucket', { bucket: 'brief' })))).toEqual([]);
   });
 
-  it('ends at the time that its write names, whoever coordinates it, or never', async () => {
+  it('expires at the time that its write sets, or never, whichever node coordinates it', async () => {
     await write(put('first', 'v', { bucket: 'brief', ttlMs: 60_000 }));
     const [first] = (await read(get('first', { bucket: 'brief' }))).siblings;
     await cluster.pass(1500);
@@ -70,14 +70,14 @@ describe('a value that expires', () => {
     expect((await read(get('first', { bucket: 'brief' }))).siblings[0]?.expiresMs).toBeUndefined();
   });
 
-  it('that was overwritten meanwhile takes nothing with it', async () => {
+  it('does not remove the value that has overwritten it', async () => {
     await write(put('renewed', 'first', { ttlMs: 1000 }));
     await write(put('renewed', 'second'));
     await cluster.pass(3000);
     expect(valuesOf(await read(get('renewed', { r: 'all' })))).toEqual(['second']);
   });
 
-  it('stays where a node that is ahead of time has lost touch with those that knew better', async () => {
+  it('is kept if a node with a fast clock loses contact with the nodes whose clocks are correct', async () => {
     await write(put('early', 'v', { ttlMs: 600_000, w: 'all' }));
     cluster.wallAheadMs.set('n3', 3_600_000);
     await cluster.pass(2000);

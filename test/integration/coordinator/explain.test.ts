@@ -29,14 +29,14 @@ describe('an explanation', () => {
     stranger = cluster.ids.find((id) => !api('n1').ringOf('b', key).owners.includes(id)) ?? '';
   });
 
-  it('is given only when it is asked for', async () => {
+  it('is returned only on request', async () => {
     expect(await write(owner(0), put(key, 'v'))).not.toHaveProperty('explanation');
     expect(await cluster.settle(api(owner(0)).keys.get(get(key)))).not.toHaveProperty('explanation');
     const error = await errorOf(api(owner(0)).keys.get(get(key, { r: 4 })));
     expect(error.details).not.toHaveProperty('explain');
   });
 
-  it('of a read says who was asked, what each held and when', async () => {
+  it('of a read lists the replicas asked, what each held, and when it replied', async () => {
     const { explanation } = await write(owner(0), explained(put(key, 'v', { w: 'all' })));
     const siblings = [explanation?.dot];
     expect(await read(owner(1))).toEqual({
@@ -48,7 +48,7 @@ describe('an explanation', () => {
     });
   });
 
-  it('of a read says whom it hedged with, who failed and who took the place', async () => {
+  it('of a read lists hedged requests, failed replicas and their replacements', async () => {
     await write(owner(0), put(key, 'v', { w: 'all' }));
     loseTo(METHOD.read, owner(1));
     const hedged = await read(owner(0));
@@ -75,7 +75,7 @@ describe('an explanation', () => {
     expect((await read(owner(0)))?.replicas[0]).toEqual({ node: lost, askedAs: 'owner', failed: 'down' });
   });
 
-  it('of a read says what it wrote back, and whom it will repair', async () => {
+  it('of a read lists its write-backs, and the replicas that it will repair', async () => {
     await write(owner(0), put(key, 'old', { w: 'all' }));
     loseTo(METHOD.replicate, owner(1), owner(2));
     const { explanation } = await write(owner(0), explained(put(key, 'new', { w: 1 })));
@@ -86,7 +86,7 @@ describe('an explanation', () => {
     expect(first?.replicas[1]?.siblings).not.toEqual(first?.merged);
   });
 
-  it('of a read that fails goes with the error', async () => {
+  it('of a failed read is attached to the error', async () => {
     loseTo(METHOD.read, owner(1), owner(2));
     const error = await errorOf(cluster.settle(api(owner(0)).keys.get(get(key, { explain: true, timeoutMs: 100 }))));
     expect(error).toMatchObject({ code: 'deadline-exceeded', details: { required: 2, explain: { kind: 'read' } } });
@@ -94,7 +94,7 @@ describe('an explanation', () => {
     expect(replicas.map(({ answeredMs }) => answeredMs !== undefined)).toEqual([true, false, false]);
   });
 
-  it('of a write says who coordinated it and which owners have it', async () => {
+  it('of a write names its coordinator and the owners that have it', async () => {
     loseTo(METHOD.replicate, owner(2));
     const { explanation, siblings } = await write(stranger, explained(put(key, 'v', { returnValue: true })));
     expect(siblings).toBeUndefined();
@@ -110,7 +110,7 @@ describe('an explanation', () => {
     expect(removed.explanation?.coordinators).toHaveLength(1);
   });
 
-  it('of a write that fails says why, owner by owner', async () => {
+  it('of a failed write gives the reason for each owner', async () => {
     const [first, second, third] = [owner(0), owner(1), owner(2)];
     for (const id of [second, third]) await cluster.crash(id);
     await cluster.pass(1);
@@ -124,7 +124,7 @@ describe('an explanation', () => {
     ]);
   });
 
-  it('of a write that waited in vain says for whom', async () => {
+  it('of a write that timed out names the nodes that it waited for', async () => {
     const [first, second, third] = [owner(0), owner(1), owner(2)];
     loseTo(METHOD.replicate, third);
     for (const asked of [first, stranger]) {
@@ -135,7 +135,7 @@ describe('an explanation', () => {
     }
   });
 
-  it('names the fallbacks that stood in for owners that are away', async () => {
+  it('names the fallbacks that replaced unreachable owners', async () => {
     const [first, second, third] = [owner(0), owner(1), owner(2)];
     for (const id of [second, third]) await cluster.crash(id);
     await cluster.pass(1);
@@ -157,7 +157,7 @@ describe('an explanation', () => {
     ]);
   });
 
-  it('of a write says which owners would not coordinate it', async () => {
+  it('of a write names the owners that declined to coordinate it', async () => {
     const [first, second] = [owner(0), owner(1)];
     const { context } = await write(first, put(key, 'before'));
     await cluster.crash(first);

@@ -37,7 +37,7 @@ describe('in a cluster of three', () => {
     await cluster.start();
   });
 
-  it('a write that cannot have its quorum is refused before anything is stored anywhere (honest-outcomes)', async () => {
+  it('a write that cannot reach its quorum is rejected before anything is stored (honest-outcomes)', async () => {
     for (const id of ['n2', 'n3']) await cluster.crash(id);
     await cluster.pass(1);
     const { ms, value } = await elapsed(errorOf(api('n1').keys.write(put('k', 'v'))));
@@ -51,7 +51,7 @@ describe('in a cluster of three', () => {
     expect((await write('n1', put('k', 'v', { w: 1 }))).quorum.owners).toBe(1);
   });
 
-  it('a read that cannot have its quorum is refused at once, and a smaller one is answered', async () => {
+  it('a read that cannot reach its quorum is rejected immediately, and one with a smaller quorum succeeds', async () => {
     await write('n1', put('k', 'v', { w: 'all' }));
     for (const id of ['n2', 'n3']) await cluster.crash(id);
     await cluster.pass(1);
@@ -61,7 +61,7 @@ describe('in a cluster of three', () => {
     expect(valuesOf(await cluster.settle(api('n1').keys.get(get('k', { r: 1 }))))).toEqual(['v']);
   });
 
-  it('a write that misses its quorum at the deadline says who has it and who may, and stays (honest-outcomes)', async () => {
+  it('a write that misses its quorum at the deadline lists the replicas that have or may have it, and is not rolled back (honest-outcomes)', async () => {
     cluster.loses = (from, _, message) => from === 'n1' && requestMethod(message) === METHOD.replicate;
     const key = keyFirstOwnedBy('n1');
     // The rest of a deadline is rarely an integer, unlike the figure in the message.
@@ -93,7 +93,7 @@ describe('in a cluster of three', () => {
     expect([...(value.details.acked ?? [])].sort()).toEqual(['n1', 'n2']);
   });
 
-  it('a silent replica is worked around by asking one more, once', async () => {
+  it('an unresponsive replica causes exactly one hedged request', async () => {
     const key = keyFirstOwnedBy('n1');
     await write('n1', put(key, 'v', { w: 'all' }));
     const silent = ownersOf(key).at(1);
@@ -105,7 +105,7 @@ describe('in a cluster of three', () => {
     expect(ms).toBeLessThan(30);
   });
 
-  it('a silent replica is worked around as soon as most answers would have come', async () => {
+  it('a hedged request is sent as soon as most replies would normally have arrived', async () => {
     const key = keyFirstOwnedBy('n1');
     await write('n1', put(key, 'v', { w: 'all' }));
     for (let i = 0; i < 100; i++) await cluster.settle(api('n1').keys.get(get(key)));
@@ -116,7 +116,7 @@ describe('in a cluster of three', () => {
     expect(ms).toBeLessThan(10);
   });
 
-  it('a replica that fails is replaced at once', async () => {
+  it('a replica that fails is replaced immediately', async () => {
     const key = keyFirstOwnedBy('n1');
     await write('n1', put(key, 'v', { w: 'all' }));
     const failing = ownersOf(key).at(1) ?? '';
@@ -129,7 +129,7 @@ describe('in a cluster of three', () => {
     expect(value.quorum.hedged).toBe(0);
   });
 
-  it('a read ends at its deadline and says whose answer was missing', async () => {
+  it('a read ends at its deadline, and names the replica that did not reply', async () => {
     cluster.loses = (_, __, message) => requestMethod(message) === METHOD.read;
     const { ms, value } = await elapsed(errorOf(api('n1').keys.get(get('k', { r: 'all', timeoutMs: 200 }))));
     expect(ms).toBeGreaterThanOrEqual(200);
@@ -138,7 +138,7 @@ describe('in a cluster of three', () => {
     expect([...(value.details.pending ?? [])].sort()).toEqual(['n2', 'n3']);
   });
 
-  it('no node shows a value that is not yet on its disk (reply-after-flush)', async () => {
+  it('no node returns a value that is not yet on its disk (reply-after-flush)', async () => {
     for (const id of cluster.ids) cluster.disk(id).hold();
     const written = api('n1').keys.write(put('k', 'v', { timeoutMs: 60_000 }));
     await cluster.pass(5);
@@ -153,7 +153,7 @@ describe('in a cluster of three', () => {
     cluster.disk('n1').release();
   });
 
-  it('nor an absence that is a delete not yet on its disk (reply-after-flush)', async () => {
+  it('no node reports a key as absent while its delete is not yet on disk (reply-after-flush)', async () => {
     const { context } = await write('n1', put('k', 'v', { w: 'all' }));
     for (const id of cluster.ids) cluster.disk(id).hold();
     const deleted = api('n1').keys.write(remove('k', { context, timeoutMs: 60_000 }));
@@ -166,7 +166,7 @@ describe('in a cluster of three', () => {
     await cluster.settle(deleted);
   });
 
-  it('nor does a write show what it left in place before that is on disk', async () => {
+  it('a write does not return the values that it kept before they are on disk', async () => {
     const key = keyFirstOwnedBy('n1');
     cluster.disk('n1').hold();
     const more = { w: 1, timeoutMs: 60_000 } as const;
@@ -177,7 +177,7 @@ describe('in a cluster of three', () => {
     expect((await cluster.settle(shown)).siblings).toHaveLength(1);
   });
 
-  it('a node that was paused does not refuse writes because of its own silence (no-leases)', async () => {
+  it('a node that was paused does not reject writes because of its own pause (no-leases)', async () => {
     cluster.pause('n1');
     await cluster.pass(900);
     cluster.resume('n1');
@@ -205,7 +205,7 @@ describe('in a cluster of three', () => {
       expect(error).toMatchObject({ code: 'no-leader', details: { retryable: true } });
     });
 
-    it('a node that restarts applies what others write, and leaves coordinating to them', async () => {
+    it('a restarted node applies the writes of other nodes, and lets them coordinate', async () => {
       const key = keyFirstOwnedBy('n2');
       await write('n1', put(key, 'before', { w: 'all' }));
       await cluster.crash('n2');
@@ -226,7 +226,7 @@ describe('in a cluster of three', () => {
       expect(valuesOf(await cluster.settle(api('n2').keys.get(get(key))))).toEqual(['after']);
     });
 
-    it('a node that restarts answers reads provisionally after five seconds, and coordinates once there is a leader', async () => {
+    it('a restarted node serves reads provisionally after five seconds, and coordinates once there is a leader', async () => {
       await write('n1', put('k', 'v', { w: 'all' }));
       await cluster.crash('n2');
       await cluster.launch('n2');
@@ -241,7 +241,7 @@ describe('in a cluster of three', () => {
       expect(servingState.isProvisional).toBe(false);
     });
 
-    it('reads that nobody waits for any more do not pile up at a node that may not answer them yet', async () => {
+    it('abandoned reads do not accumulate at a node that may not serve them yet', async () => {
       await cluster.crash('n2');
       await cluster.launch('n2');
       await cluster.pass(100);
@@ -256,7 +256,7 @@ describe('in a cluster of three', () => {
       expect(cluster.clock.waiting).toBeLessThan(before + 20);
     });
 
-    it('a folder that never took part answers no reads, however long it waits', async () => {
+    it('a node whose data folder never joined the cluster serves no reads, however long it waits', async () => {
       await cluster.crash('n2');
       cluster.wipe('n2');
       await cluster.launch('n2');
@@ -306,7 +306,7 @@ describe('a write that another owner has to coordinate', () => {
     expect(forwards).toEqual([]);
   });
 
-  it('goes to the next owner too when the first is silent, and is one value when both have stored it (hedge-same-write)', async () => {
+  it('is also sent to the next owner if the first is unresponsive, and leaves one value if both store it (hedge-same-write)', async () => {
     const { context } = await write(owner(1), put(key, 'before', { w: 'all' }));
     cluster.pause(owner(0));
     await write(asked, put(key, 'v', { context }));
@@ -321,7 +321,7 @@ describe('a write that another owner has to coordinate', () => {
   const counting = (more: Partial<WriteRequest> = {}): WriteRequest =>
     put(key, '', { change: { kind: 'operate', operation: { type: 'counter', steps: [increment(1)] } }, ...more });
 
-  it('is unknown, and not tried elsewhere, when it is an increment without a key and its owner is lost', async () => {
+  it('has an unknown outcome, and is not retried, if it is an increment without an idempotency key and its owner is lost', async () => {
     cluster.pause(owner(0));
     const failed = errorOf(api(asked).keys.write(counting()));
     await cluster.pass(200);
@@ -334,7 +334,7 @@ describe('a write that another owner has to coordinate', () => {
     expect(forwards).toHaveLength(1);
   });
 
-  it('is unknown when it is such an increment, and its owner is silent until the deadline', async () => {
+  it('has an unknown outcome if it is an increment without an idempotency key and its owner does not reply in time', async () => {
     cluster.pause(owner(0));
     const { ms, value } = await elapsed(errorOf(api(asked).keys.write(counting({ timeoutMs: 300 }))));
     expect(ms).toBeLessThan(320);
@@ -345,7 +345,7 @@ describe('a write that another owner has to coordinate', () => {
     ['is not hedged when it is an assignment', 'map', assign('f', 1), 1],
     ['is hedged when it is a removal', 'map', { kind: 'remove', field: 'f', member: undefined }, 2],
     ['is hedged when it is an increment', 'counter', { kind: 'increment', field: '', by: 1 }, 2],
-  ] as const)('%s with a key', async (_, type, step, count) => {
+  ] as const)('%s with an idempotency key', async (_, type, step, count) => {
     const { loses } = cluster;
     const slow = owner(0);
     cluster.loses = (from, to, message) =>
@@ -356,7 +356,7 @@ describe('a write that another owner has to coordinate', () => {
     expect(forwards).toHaveLength(count);
   });
 
-  it('goes to the next owner when the first one is gone before it is sent', async () => {
+  it('goes to the next owner if the first one is down before it is sent', async () => {
     const [first, second] = [owner(0), owner(1)];
     await cluster.crash(first);
     // The link is gone, but the node does not know it yet.
@@ -364,7 +364,7 @@ describe('a write that another owner has to coordinate', () => {
     expect(forwards.map(({ to }) => to)).toEqual(expect.arrayContaining([second]));
   });
 
-  it('goes to the next owner when the first one has no grant, and the refusing one does not pass it on (hedge-same-write)', async () => {
+  it('goes to the next owner if the first one has no incarnation yet, and the first does not forward it (hedge-same-write)', async () => {
     const [first, second] = [owner(0), owner(1)];
     const { loses } = cluster;
     cluster.loses = (from, to, message) => isRaft(message) || loses(from, to, message);
@@ -381,7 +381,7 @@ describe('a write that another owner has to coordinate', () => {
     expect(forwards).toEqual([first, second].map((to) => ({ from: asked, to })));
   });
 
-  it('is refused as not applied when no owner can coordinate it', async () => {
+  it('is rejected as not applied if no owner can coordinate it', async () => {
     for (const id of [owner(0), owner(1), owner(2)]) cluster.cut(asked, id);
     await cluster.pass(1);
     const error = await errorOf(write(asked, put(key, 'v', { w: 1, sloppy: false })));
@@ -393,7 +393,7 @@ describe('a write that another owner has to coordinate', () => {
     expect(ownersOf(key).map((id) => storedAt(id, key))).toEqual([undefined, undefined, undefined]);
   });
 
-  it('is answered by the coordinating owner in time, with who has it and who may', async () => {
+  it('gets a timely response from the coordinating owner, which lists the replicas that have or may have it', async () => {
     const silent = owner(2);
     const { loses } = cluster;
     cluster.loses = (from, to, message) =>

@@ -27,14 +27,14 @@ async function fill(isFull: boolean, ids: readonly string[]): Promise<void> {
   await cluster.pass(1100);
 }
 
-describe('where all disks are full', () => {
+describe('if all disks are full', () => {
   beforeEach(async () => {
     await start(3);
     await write('n1', 'old');
     await fill(true, cluster.ids);
   });
 
-  it('a value is refused by every node, and was not applied', async () => {
+  it('every node rejects a put as not applied', async () => {
     for (const node of cluster.ids) {
       expect(await errorOf(write(node, 'new'))).toMatchObject({
         code: 'disk-full',
@@ -44,14 +44,14 @@ describe('where all disks are full', () => {
     expect(await read('n1', 3)).toEqual(['old']);
   });
 
-  it('a removal goes on, on all owners', async () => {
+  it('a delete succeeds on all owners', async () => {
     expect((await cluster.settle(cluster.node('n1').api.keys.write(remove(KEY, { w: 3 })))).quorum).toMatchObject({
       owners: 3,
     });
     expect(await read('n2', 3)).toEqual([]);
   });
 
-  it('values are taken again once there is room', async () => {
+  it('puts are accepted again once there is space', async () => {
     await fill(false, cluster.ids);
     await write('n1', 'new', { w: 3 });
     expect(await read('n2', 3)).toEqual(['new']);
@@ -64,7 +64,7 @@ describe('an owner with a full disk', () => {
     await fill(true, [owner(0)]);
   });
 
-  it('leaves the write to another one, which names it and why', async () => {
+  it('passes the write to another owner, which reports the full owner and the reason', async () => {
     const { quorum } = await write(owner(0), 'new', { w: 2 });
     expect(quorum).toMatchObject({ owners: 2 });
     expect(await errorOf(write(owner(0), 'newer', { w: 3 }))).toMatchObject({
@@ -72,7 +72,7 @@ describe('an owner with a full disk', () => {
     });
   });
 
-  it('leaves a value untouched where too few others have room', async () => {
+  it('leaves a value unchanged if too few other owners have space', async () => {
     await fill(true, [owner(1)]);
     for (const node of cluster.ids) {
       expect(await errorOf(write(node, 'new', { w: 2 }))).toMatchObject({
@@ -88,7 +88,7 @@ describe('an owner with a full disk', () => {
     expect(await read(owner(2), 1)).toEqual(['new']);
   });
 
-  it('takes in what a read needs on it, while part of what is kept free is left', async () => {
+  it('accepts the write-back that a read needs while part of its reserved space is left', async () => {
     await write(owner(1), 'new', { w: 2 });
     const disk = cluster.disk(owner(0));
     disk.isFull = false;
@@ -98,7 +98,7 @@ describe('an owner with a full disk', () => {
     expect(await read(owner(0), 3)).toEqual(['new']);
   });
 
-  it('takes in what it lacks when it has room again', async () => {
+  it('receives the writes that it missed once it has space again', async () => {
     await write(owner(1), 'new', { w: 2 });
     await cluster.pass(10_000);
     expect(cluster.store(owner(0)).stats().objects).toBe(0);
@@ -147,7 +147,7 @@ describe.each(['siblings', 'refuse'] as const)('reads with conflict=%s that a fu
   });
 });
 
-it('tells a Redis client whose disk keeps it from reading', async () => {
+it('a Redis client is told which full disk blocks its read', async () => {
   await start(3);
   const redis = connectRedis(cluster, 'n1');
   await cluster.settle(redis('SET', 'first', 'v'));

@@ -84,13 +84,13 @@ describe('no large value is read', () => {
   });
 });
 
-it('readers at one position get values only if they want them', async () => {
+it('feed readers at the same position get values only if they request them', async () => {
   const [without, whole] = await Promise.all([false, true].map((values) => follow('b', values, start, 1)));
   const sizes = [without, whole].map((entries) => entries?.[0]?.found?.siblings[0]?.value.length);
   expect(sizes).toEqual([0, VALUE_BYTES]);
 });
 
-it('a listing with values gets one that is damaged on this node from another owner', async () => {
+it('a listing with values fetches a locally damaged value from another owner', async () => {
   const key = KEYS.find((one) => api().ringOf('b', one).owners.includes(nodeId('n4'))) ?? '';
   const stateKey = objectStateKey(api().ringOf('b', key).partition, objectKey('b', key));
   cluster.disk('n4').state.spoil(stateKey, Buffer.from('spoilt'));
@@ -102,7 +102,7 @@ it('a listing with values gets one that is damaged on this node from another own
 it.each([
   ['b', KEYS.length],
   ['sets', 1],
-])('a context from a feed without values covers all that is in the key, in the bucket %s', async (bucket, count) => {
+])('a context from a feed without values covers all contents of the key, in the bucket %s', async (bucket, count) => {
   for (const { key, found } of await follow(bucket, false, undefined, count))
     await cluster.settle(api().keys.write(remove(key, { bucket, context: found?.context, w: 'all' })));
   expect((await list({ bucket })).entries).toEqual([]);

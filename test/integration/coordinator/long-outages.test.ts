@@ -61,7 +61,7 @@ async function start({ nodes = 3, idempotencyMs = 10 * MINUTE_MS, objectBytes = 
 }
 
 describe('receipts of increments (drop-on-proof)', () => {
-  it('stay until every owner was heard, also if an owner gets a first attempt late in an outage', async () => {
+  it('are kept until every owner has been heard from, even if an owner gets a first attempt late in an outage', async () => {
     const { write, value, links, wait, two, three, bytesOf } = await start({ idempotencyMs: 10_000 });
     await write(operate(PLUS_ONE, { idempotencyKey: 'earlier' }), two);
     links(three, 'cut');
@@ -75,7 +75,7 @@ describe('receipts of increments (drop-on-proof)', () => {
     expect(bytesOf('b')).toBeLessThan(300);
   });
 
-  it('never fill a key during an outage, and those around the loss of an owner stay', async () => {
+  it('never fill a key during an outage, and those from around the loss of an owner are kept', async () => {
     const world = await start({ nodes: 4, idempotencyMs: 10_000, objectBytes: 1 << 18 });
     const { cluster, write, value, links, wait, three, outsider } = world;
     await cluster.stop(outsider);
@@ -94,7 +94,7 @@ describe('receipts of increments (drop-on-proof)', () => {
     expect(cluster.log.join('\n')).toContain('could count twice');
   });
 
-  it('do not pile up in a hint after the owners have evicted them', async () => {
+  it('do not accumulate in a hint after the owners have evicted them', async () => {
     const { cluster, write, wait, three, outsider } = await start({
       nodes: 4,
       idempotencyMs: 1000,
@@ -109,7 +109,7 @@ describe('receipts of increments (drop-on-proof)', () => {
     expect(cluster.node(outsider).hints.bytes).toBeLessThan(2 << 17);
   });
 
-  it('of duplicates that are due to go make every owner reject a removal that would race their subtraction', async () => {
+  it('of duplicates that are about to be subtracted make every owner reject a removal that would race the subtraction', async () => {
     const world = await start({ nodes: 4, idempotencyMs: 1000, objectBytes: 1 << 17 });
     const { cluster, api, write, read, value, wait, outsider } = world;
     const { owners } = api(outsider).ringOf('b', 'k');
@@ -128,7 +128,7 @@ describe('receipts of increments (drop-on-proof)', () => {
     expect(await value()).toBeNull();
   });
 
-  it('of duplicates go once all owners agree, and a read from before that still removes what it saw', async () => {
+  it('of duplicates are dropped once all owners agree, and an earlier context still removes what its read returned', async () => {
     const world = await start({ idempotencyMs: 1000, objectBytes: 1 << 15 });
     const { cluster, api, write, read, value, wait, bytesOf } = world;
     for (const id of cluster.ids) await write(operate(plusOneIn(16)), id);
@@ -153,7 +153,7 @@ describe('receipts of increments (drop-on-proof)', () => {
   });
 });
 
-it('an owner that has missed the prolongation of a set does not remove its members', async () => {
+it('an owner that has missed the ttl extension of a set does not remove its members', async () => {
   const { write, value, links, wait, three } = await start();
   const adding = (...members: string[]): Operation => ({ type: 'set', steps: members.map((member) => add(member)) });
   await write(operate(adding('a', 'b'), { ttlMs: 5000, w: 'all' }));

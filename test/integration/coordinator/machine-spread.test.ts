@@ -39,7 +39,7 @@ async function machinesOf(request: WriteRequest): Promise<string> {
 }
 
 describe('three machines with two nodes each', () => {
-  it('acknowledge puts and deletes on both machines that are left', async () => {
+  it('acknowledge puts and deletes on both remaining machines', async () => {
     await start('aabbcc');
     await lose('c');
     for (const key of KEYS) {
@@ -48,7 +48,7 @@ describe('three machines with two nodes each', () => {
     }
   });
 
-  it('refuse a quorum on one machine, store nothing, and say so in their health', async () => {
+  it('reject a quorum on a single machine, store nothing, and report it in their health', async () => {
     await start('aabbcc');
     await lose('b', 'c');
     for (const key of KEYS) {
@@ -60,7 +60,7 @@ describe('three machines with two nodes each', () => {
     expect(api().health().summary).toContain('all reads and writes with the default quorums fail');
   });
 
-  it('take no fallback beside an owner when the other owners fail during the write', async () => {
+  it('use no fallback on the machine of an owner if the other owners fail during the write', async () => {
     await start('aabbcc');
     const key = KEYS.find((one) => api().ringOf('b', one).owners[0] === 'n1') ?? '';
     const { context } = await cluster.settle(api().keys.get(get(key)));
@@ -71,7 +71,7 @@ describe('three machines with two nodes each', () => {
     expect(await cluster.settle(failed)).toMatchObject({ code: 'quorum-not-met', details: { acked: ['n1'] } });
   });
 
-  it('replace an owner by the other node of its machine, and refuse w=all without that machine', async () => {
+  it('replace an owner with the other node of its machine, and reject w=all without that machine', async () => {
     await start('aabbcc');
     const owner = ownerOn('c', 'k');
     await cluster.crash(owner);
@@ -85,13 +85,13 @@ describe('three machines with two nodes each', () => {
 });
 
 describe('other layouts', () => {
-  it('four machines write while two are lost', async () => {
+  it('four machines accept writes while two are lost', async () => {
     await start('aabbccdd');
     await lose('c', 'd');
     for (const key of KEYS) expect(await machinesOf(put(key, 'v'))).toBe('ab');
   });
 
-  it('two machines write while one is lost, since a majority of the owners may share a machine', async () => {
+  it('two machines accept writes while one is lost, since a majority of the owners may share a machine', async () => {
     await start('aabb');
     await lose('b');
     for (const key of KEYS) expect(await machinesOf(put(key, 'v'))).toBe('a');

@@ -72,7 +72,7 @@ describe.each([3, 5])('with one of %i nodes down, a quota does not count', (node
   });
 });
 
-describe('what a member that is down retains', () => {
+describe('data that is retained for a member that is down', () => {
   const buckets = { lww: { conflict: 'lww' }, agreed: { conflict: 'refuse' } } as const;
 
   async function retain(): Promise<void> {
@@ -100,7 +100,7 @@ describe('what a member that is down retains', () => {
     }
   }
 
-  it('costs no more retries as the outage goes on', async () => {
+  it('causes no more retries as the outage continues', async () => {
     await retain();
     const retries = () =>
       running().flatMap((id) =>
@@ -114,7 +114,7 @@ describe('what a member that is down retains', () => {
     expect([retries(), before.length > 0]).toEqual([before, true]);
   });
 
-  it('goes within a minute of its return', async () => {
+  it('is dropped within a minute of its return', async () => {
     await retain();
     await cluster.start(['n5']);
     await expectFreed();
@@ -131,7 +131,7 @@ describe('what a member that is down retains', () => {
     expect([counted(), before > 0]).toEqual([before, true]);
   });
 
-  it('goes within a minute of its replacement', async () => {
+  it('is dropped within a minute of its replacement', async () => {
     await retain();
     await cluster.settle(api().changes.stage({ kind: 'replace', dead: nodeId('n5'), with: nodeId('n4') }, 5000));
     await cluster.settle(api().changes.apply(api().cluster().epoch, 5000));
@@ -139,7 +139,7 @@ describe('what a member that is down retains', () => {
   });
 });
 
-it('forgets the records of keys that an earlier release has dropped', async () => {
+it('a node forgets the records of keys that an earlier release dropped', async () => {
   await startWithoutLast(3, {});
   cluster.store('n1').applyMeta([{ key: 'retained/0/gone', value: Uint8Array.of(100, 100) }]);
   await cluster.stop('n1');

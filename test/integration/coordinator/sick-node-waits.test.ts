@@ -237,7 +237,7 @@ describe.each([3, 5])('in a cluster of %i nodes', (nodes) => {
     },
   );
 
-  it('a blocked client is served although only its node cannot hear the first owner', async () => {
+  it('a blocked client is served although its node alone receives nothing from the first owner', async () => {
     const cutOff: Sickness = (cluster, node) => {
       cluster.loses = (from, to) => from === node && to === 'n1';
     };
@@ -247,7 +247,7 @@ describe.each([3, 5])('in a cluster of %i nodes', (nodes) => {
   });
 });
 
-it('a Redis client is told to try again while a frozen node keeps its bucket from being created', async () => {
+it('a Redis client is told to retry while a frozen node blocks the creation of its bucket', async () => {
   const cluster = await started(3);
   const send = await cluster.settle(redisAt(cluster, 'new'));
   cluster.pause(SICK);

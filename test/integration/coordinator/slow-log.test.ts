@@ -10,7 +10,7 @@ import { errorOf, get, inReadOrder, put } from '../../support/requests.ts';
 const SLOW_MS = 20;
 
 /** Four nodes with n = 3: one of them, the stranger, does not own the key. */
-describe('the log of slow requests', () => {
+describe('the slow request log', () => {
   let cluster: InProcessCluster;
   let owners: readonly string[];
   let stranger: string;
@@ -58,7 +58,7 @@ describe('the log of slow requests', () => {
     await cluster.settle(api(owners[0]).keys.write(put(key, 'v', { w: 'all' })));
   });
 
-  it('keeps listings apart, with their size and outcome, and does not log them', async () => {
+  it('records listings separately, with their size and outcome, and does not log them', async () => {
     const list = () =>
       api(stranger).keys.list({ bucket: 'b', prefix: 'k', limit: 9, values: false, r: 'all', timeoutMs: 500 });
     const page = list();
@@ -73,26 +73,26 @@ describe('the log of slow requests', () => {
     expect([api(stranger).slowest(), logged()]).toEqual([[], []]);
   });
 
-  it('has nothing of fast ones', async () => {
+  it('omits fast requests', async () => {
     await cluster.settle(api(stranger).keys.get(get(key, { r: 'all' })));
     await cluster.settle(api(stranger).keys.write(put(key, 'v', { w: 'all' })));
     expect(logged()).toEqual([]);
   });
 
-  it('says of a read what explain=true says, though nobody had asked for it', async () => {
+  it('explains a read as explain=true does, although the client did not request it', async () => {
     const late = delay(owners[1] ?? '', 200);
     expect(await read(owners[0], { r: 'all' })).toMatchObject({ kind: 'read', merged: [expect.any(String)] });
     await late;
   });
 
-  it('says so of a read that hedged, lost a replica and asked another', async () => {
+  it('explains a read that hedged, lost a replica and asked another', async () => {
     cluster.loses = (_, to, message) => to === owners[1] && requestMethod(message) === METHOD.read;
     const late = delay(owners[2] ?? '', 200);
     expect(await read(owners[0])).toMatchObject({ replicas: [{}, {}, { askedAs: 'hedge' }] });
     await late;
   });
 
-  it('says so of a read that had to write back', async () => {
+  it('explains a read that had to write back', async () => {
     cluster.loses = (_, to, message) => to !== owners[0] && requestMethod(message) === METHOD.replicate;
     await cluster.settle(api(owners[0]).keys.write(put(key, 'new', { w: 1 })));
     const explanation = await read(owners[0], { timeoutMs: 100 });
@@ -102,13 +102,13 @@ describe('the log of slow requests', () => {
     });
   });
 
-  it('says so of a read that failed, with its code', async () => {
+  it('explains a failed read, with its error code', async () => {
     cluster.loses = (_, __, message) => requestMethod(message) === METHOD.read;
     await read(owners[0], { timeoutMs: 100 });
     expect(logged()).toMatchObject([{ code: 'deadline-exceeded' }, { code: 'deadline-exceeded' }]);
   });
 
-  it('says so of a write, and of one that found no coordinator at first', async () => {
+  it('explains a write, including one that found no coordinator at first', async () => {
     const { context } = await cluster.settle(api(stranger).keys.get(get(key)));
     const write = (more: Partial<WriteRequest> = {}) =>
       cluster.settle(api(stranger).keys.write(put(key, 'v', { w: 'all', context, ...more })));
@@ -142,7 +142,7 @@ describe('the log of slow requests', () => {
   });
 });
 
-it('explains only what is written or kept, and writes nothing if it is off', () => {
+it('only requests that are logged or kept are explained, and nothing is logged if the log is off', () => {
   const lines: string[] = [];
   const write = (_: object, message: string) => lines.push(message);
   const logger = { debug: write, info: write, warn: write, error: write };
@@ -175,7 +175,7 @@ function offer(slowest: SlowestRequests, tookMs: number, nowMs: number): boolean
 const slowestTimes = (slowest: SlowestRequests, nowMs: number) => slowest.all(nowMs).map(({ tookMs }) => tookMs);
 
 describe('the slowest requests', () => {
-  it('keeps the five slowest of a period, and takes few to find them', () => {
+  it('keep the five slowest of a period, and admit few candidates to find them', () => {
     const slowest = new SlowestRequests();
     // Every integer from 1 to 1008 once, in pseudorandom order: 11 is a primitive root modulo 1009.
     const all = [1];
@@ -185,7 +185,7 @@ describe('the slowest requests', () => {
     expect(taken.length).toBeLessThan(60);
   });
 
-  it('shows later periods beside a bad one, and forgets after an hour', () => {
+  it('include later periods beside a slow one, and are forgotten after an hour', () => {
     const slowest = new SlowestRequests();
     for (let minute = 0; minute < 120; minute++)
       for (let i = 1; i <= 10; i++) offer(slowest, minute === 65 ? 1000 * i : i, minute * MINUTE_MS);

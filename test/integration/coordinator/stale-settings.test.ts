@@ -37,7 +37,7 @@ async function start(properties: BucketProperties, role: 'leader' | 'follower' =
 }
 
 describe.each(['leader', 'follower'] as const)(
-  'a paused %s drops nothing by outdated settings (drop-on-proof)',
+  'a paused %s drops nothing because of outdated settings (drop-on-proof)',
   (role) => {
     it('keeps a value that got the first touch of its bucket', async () => {
       const { cluster, write, stale, other, withholdMetadata, valuesOnceHealed } = await start({}, role);
@@ -69,7 +69,7 @@ describe.each(['leader', 'follower'] as const)(
 );
 
 describe('a node that does not know that a bucket has left lww', () => {
-  it('gives no context for the siblings that it hides', async () => {
+  it('returns no context for the siblings that it hides', async () => {
     const world = await start({ conflict: 'lww' });
     const { cluster, write, read, stale, other } = world;
     const { context } = await read('k');
@@ -107,7 +107,7 @@ it('a node that does not know that a bucket has become lww keeps its tombstones'
   expect(records('k')).not.toContain(undefined);
 });
 
-it('the first touch of a bucket succeeds just before the value expires, although an owner hears nothing', async () => {
+it('the first touch of a bucket succeeds just before the value expires, although an owner receives no messages', async () => {
   const { cluster, write, stale, other, valuesOnceHealed } = await start({});
   await write(put('k', 'v', { ttlMs: 300, w: 'all' }));
   cluster.loses = (_, to) => to === stale;
@@ -125,8 +125,8 @@ it('without a metadata leader, owners that reach each other still drop an expire
   expect(records('k')).toEqual([undefined, undefined, undefined]);
 });
 
-describe('values that lose under lww, and wait for a proof of the settings', () => {
-  it('make no write fail, however many race, and are gone soon', async () => {
+describe('values that lose under lww, and are kept until the settings are confirmed', () => {
+  it('cause no write to fail, however many race, and are dropped soon', async () => {
     const { cluster, api, read, records } = await start({ conflict: 'lww' });
     const { context } = await read('k');
     const value = 'v'.repeat(1000);
@@ -136,7 +136,7 @@ describe('values that lose under lww, and wait for a proof of the settings', () 
     for (const record of records('k')) expect(record?.length).toBeLessThan(2000);
   });
 
-  it('make no put without a context fail while no proof comes', async () => {
+  it('cause no put without a context to fail while the settings stay unconfirmed', async () => {
     const { cluster, api, read } = await start({ conflict: 'lww' });
     cluster.loses = (_from, _to, message) => isRaft(message);
     const puts = Array.from({ length: 40 }, (_, at) => put('k', 'v', { idempotencyKey: `${at}` }));
@@ -156,7 +156,7 @@ describe('values that lose under lww, and wait for a proof of the settings', () 
   });
 });
 
-it('a node that was paused does not take the heartbeats that have waited for the current time', async () => {
+it('a node that was paused does not take the current time from queued heartbeats', async () => {
   const { cluster, stale } = await start({});
   await cluster.pass(3000);
   cluster.pause(stale);
@@ -168,7 +168,7 @@ it('a node that was paused does not take the heartbeats that have waited for the
   expect(cluster.node(stale).membership.peerClocks.nowMs()).toBe(cluster.clock.wallMs());
 });
 
-it('a change back to siblings that reaches the leader late leaves the owners equal', async () => {
+it('a change back to siblings that reaches the leader late leaves the owners identical', async () => {
   const { cluster, api, write, read, stale, other } = await start({ conflict: 'lww' });
   const { context } = await read('k');
   cluster.loses = (from, _, message) => from === stale && isRaft(message);
@@ -183,7 +183,7 @@ it('a change back to siblings that reaches the leader late leaves the owners equ
 });
 
 it.each([undefined, 'keyed'])(
-  'a loser (%s) that one owner drops under lww goes at all owners',
+  'a loser (%s) that one owner drops under lww is dropped by all owners',
   async (idempotencyKey) => {
     const { cluster, write, read, stale, withholdMetadata, change } = await start({});
     const { context } = await read('k');

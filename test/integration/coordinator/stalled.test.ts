@@ -52,7 +52,7 @@ async function hang(...nodes: readonly string[]): Promise<void> {
 describe('while the disk of an owner hangs', () => {
   beforeEach(() => startWith(3));
 
-  it('it is suspected by the others, which say so, until the disk goes on', async () => {
+  it('the other nodes suspect it, and report that, until the disk recovers', async () => {
     await hang(owner(0));
     expect([owner(1), fallback(0)].map((node) => seenAs(node, owner(0)))).toEqual(['suspect', 'suspect']);
     cluster.disk(owner(0)).release();
@@ -62,14 +62,14 @@ describe('while the disk of an owner hangs', () => {
     expect(forwards).toEqual([owner(0)]);
   });
 
-  it('blind writes are coordinated by the next owner, and can show what they leave', async () => {
+  it('the next owner coordinates blind writes, which can return the resulting values', async () => {
     await hang(owner(0));
     for (const node of [fallback(0), owner(1), owner(0)])
       expect((await write(node, { returnValue: true, timeoutMs: 100 }, node)).siblings).toHaveLength(1);
     expect(forwards).toEqual([owner(1), owner(1)]);
   });
 
-  it('so are writes with a context that it is asked for itself', async () => {
+  it('the next owner also coordinates writes with a context that the stalled owner receives', async () => {
     await hang(owner(0));
     const { context } = await write(owner(1));
     await write(owner(0), { context, returnValue: true, timeoutMs: 100 });
@@ -81,7 +81,7 @@ describe('while the disk of an owner hangs', () => {
     expect(counted(await write(owner(1), { w: 'all', timeoutMs: 100 }))).toEqual([2, 1]);
   });
 
-  it('it counts all the same when it answers in time: for strict writes, and for pw', async () => {
+  it('it still counts for strict writes and for pw if it replies in time', async () => {
     for (const more of [
       { w: 'all', sloppy: false },
       { w: 3, pw: 3 },
@@ -94,7 +94,7 @@ describe('while the disk of an owner hangs', () => {
     }
   });
 
-  it('reads ask it after the others, and before they ask fallbacks', async () => {
+  it('reads ask it after the other owners, but before fallbacks', async () => {
     await write(owner(1), { w: 'all' });
     await hang(owner(0));
     const asked = async (r: number) => {
@@ -107,7 +107,7 @@ describe('while the disk of an owner hangs', () => {
     expect(await asked(3)).toEqual([owner(1), owner(2), owner(0)]);
   });
 
-  it('and nobody else is left to coordinate, it is asked to, as ever', async () => {
+  it('it is still asked to coordinate if no other node can', async () => {
     await hang(...owners);
     const written = api(fallback(0)).keys.write(put(KEY, 'v', { sloppy: false, timeoutMs: 5000 }));
     await cluster.pass(1000);
@@ -117,14 +117,14 @@ describe('while the disk of an owner hangs', () => {
 });
 
 describe('a node whose disk hangs', () => {
-  it('has its writes kept by a fallback where it is the only owner', async () => {
+  it('has its writes kept by a fallback if it is the only owner', async () => {
     await startWith(1);
     await hang(owner(0));
     for (const node of [owner(0), fallback(0)])
       expect(counted(await write(node, { timeoutMs: 100 }, node))).toEqual([0, 1]);
   });
 
-  it('stands in for others only when nobody else does', async () => {
+  it('acts as a fallback only if no other node can', async () => {
     await startWith(3);
     await cluster.crash(owner(0));
     await cluster.pass(1);
@@ -135,7 +135,7 @@ describe('a node whose disk hangs', () => {
   });
 });
 
-describe('when an owner is heard of and leaves calls unanswered', () => {
+describe('if an owner sends heartbeats but does not reply to calls', () => {
   beforeEach(async () => {
     await startWith(3);
     const { loses } = cluster;
@@ -152,15 +152,15 @@ describe('when an owner is heard of and leaves calls unanswered', () => {
     expect(valuesOf(await cluster.settle(api(owner(0)).keys.get(get(KEY))))).toEqual(['v']);
   });
 
-  it('requests that were in a hurry say nothing of it', async () => {
+  it('requests with short timeouts do not make it suspect', async () => {
     for (let i = 0; i < 3; i++) await write(fallback(0), { timeoutMs: 500 });
     await cluster.pass(500);
     expect(seenAs(fallback(0), owner(0))).toBe('up');
   });
 });
 
-describe('while an owner comes and goes', () => {
-  it('reads ask the others first, until it is steady again', async () => {
+describe('while an owner is flapping', () => {
+  it('reads ask the other owners first, until it is stable again', async () => {
     await startWith(3);
     const asked = async (): Promise<readonly string[]> => {
       const { explanation } = await cluster.settle(api(owner(0)).keys.get(get(KEY, { r: 2, explain: true })));

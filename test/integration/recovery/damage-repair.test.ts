@@ -40,7 +40,7 @@ async function allHold(setting: Setting, value: string): Promise<void> {
   expect(cluster.fatal).toEqual(new Map());
 }
 
-it('from the fallbacks that have acknowledged a write in place of the other owners (hints-never-expire)', async () => {
+it('a damaged record is restored from fallbacks that acknowledged a write for the other owners (hints-never-expire)', async () => {
   const setting = await started(5);
   const { cluster, others } = setting;
   await writeWithout(setting, others, 'acknowledged', 2);
@@ -50,7 +50,7 @@ it('from the fallbacks that have acknowledged a write in place of the other owne
   await allHold(setting, 'acknowledged');
 });
 
-it('not before a fallback has answered that may have acknowledged a write in place of another owner (catch-up-after-loss)', async () => {
+it('a damaged record is not restored until a fallback that may have acknowledged a write replies (catch-up-after-loss)', async () => {
   const setting = await started(5);
   const { cluster, others, first, fallbacks } = setting;
   await writeWithout(setting, others, 'acknowledged', 2);
@@ -64,7 +64,7 @@ it('not before a fallback has answered that may have acknowledged a write in pla
   await allHold(setting, 'acknowledged');
 });
 
-it('from the hints that it has kept itself, of what it alone has acknowledged', async () => {
+it('a damaged record is restored from the hints of its own node, for a write that only this node acknowledged', async () => {
   const setting = await started(3);
   const { cluster, others } = setting;
   await writeWithout(setting, others, 'acknowledged', 1);
@@ -74,7 +74,7 @@ it('from the hints that it has kept itself, of what it alone has acknowledged', 
   await allHold(setting, 'acknowledged');
 });
 
-it('from an owner that is catching up, and holds what the third one has never seen', async () => {
+it('a damaged record is restored from a resyncing owner that holds a write which the third owner never received', async () => {
   const setting = await started(3);
   const { cluster, others, first } = setting;
   const [second = first, third = first] = others;
@@ -93,7 +93,7 @@ it('from an owner that is catching up, and holds what the third one has never se
   await allHold(setting, 'acknowledged');
 });
 
-it('from a former owner that has yet to drop its copy, where nobody else has one', async () => {
+it('a damaged record is restored from a former owner that still has the only other copy', async () => {
   const setting = await started(3, 1);
   const { cluster, partition, first: former, fallbacks } = setting;
   const [next = former] = fallbacks;
@@ -115,8 +115,8 @@ it('from a former owner that has yet to drop its copy, where nobody else has one
   expect(holds(setting, next, 'acknowledged')).toBe(true);
 });
 
-describe('from the others, where one of these has its own damaged too', () => {
-  it('at once, when they have seen all that was in it', async () => {
+describe('a record that is damaged at two owners is restored from the others', () => {
+  it('immediately, if they have seen all of its writes', async () => {
     const setting = await started(3);
     const { cluster, first, others } = setting;
     const [second = first] = others;
@@ -129,7 +129,7 @@ describe('from the others, where one of these has its own damaged too', () => {
     expect([first, second].map((node) => holds(setting, node, 'acknowledged'))).toEqual([true, true]);
   });
 
-  it('not before it has had time to be read again, however long a third one was away', async () => {
+  it('only after the delay for rereading it, however long a third owner was unreachable', async () => {
     const setting = await started(3);
     const { cluster, first, others } = setting;
     const [second = first, third = first] = others;
@@ -146,7 +146,7 @@ describe('from the others, where one of these has its own damaged too', () => {
     expect(holds(setting, first, 'acknowledged')).toBe(true);
   });
 
-  it('not before it has had time to be read again, when they have not', async () => {
+  it('only after the delay for rereading it, if they have not seen all of its writes', async () => {
     const setting = await started(3);
     const { cluster, first, others } = setting;
     const [second = first, third = first] = others;
@@ -162,7 +162,7 @@ describe('from the others, where one of these has its own damaged too', () => {
   });
 });
 
-it('beside what it still has, where release 0.1.0 had restored it in part', async () => {
+it('a damaged record that release 0.1.0 partly restored keeps its remaining values when it is restored', async () => {
   const setting = await started(3);
   const { cluster, first, others, partition } = setting;
   await writeWithout(setting, others, 'alone', 1);
@@ -186,7 +186,7 @@ it('beside what it still has, where release 0.1.0 had restored it in part', asyn
   }
 });
 
-it('not from an owner that has lost its folder, before the record has had time to be read again', async () => {
+it('a damaged record is not restored from an owner that lost its data folder before the delay for rereading it ends', async () => {
   const setting = await started(3, 2);
   const { cluster, first, others } = setting;
   const [second = first] = others;
@@ -202,7 +202,7 @@ it('not from an owner that has lost its folder, before the record has had time t
   expect([first, second].map((node) => holds(setting, node, 'acknowledged'))).toEqual([true, true]);
 });
 
-it('from nobody where there is no other owner: it is an error for good, and never absent (loss-is-noticed)', async () => {
+it('a damaged record without another owner remains an error, and is never reported as absent (loss-is-noticed)', async () => {
   const setting = await started(3, 1);
   const { cluster, first, partition } = setting;
   await write(setting, 'acknowledged', 1);
@@ -214,8 +214,8 @@ it('from nobody where there is no other owner: it is an error for good, and neve
   expect(() => cluster.store(first).read(partition, KEY)).toThrow('damaged');
 });
 
-describe('with an owner that will never come back', () => {
-  it('from the others, once an operator has said that it is not to be waited for', async () => {
+describe('with an owner that is presumed lost, a damaged record is restored', () => {
+  it('from the other owners, once an operator has said not to wait for that owner', async () => {
     const setting = await started(5);
     const { cluster, first, others } = setting;
     const [dead = first] = others;
@@ -232,7 +232,7 @@ describe('with an owner that will never come back', () => {
     expect(cluster.node(first).api.catchUp().excepted).toEqual([]);
   });
 
-  it('from the others, once another node is to take its place, before that one has anything', async () => {
+  it('from the other owners, once a replacement is assigned and before it has any data', async () => {
     const setting = await started(5);
     const { cluster, first, others, fallbacks } = setting;
     const [dead = first] = others;
@@ -252,7 +252,7 @@ describe('with an owner that will never come back', () => {
     expect(holds(setting, first, 'acknowledged')).toBe(true);
   });
 
-  it('from it after all, when it does come back', async () => {
+  it('from that owner, if it does return', async () => {
     const setting = await started(5);
     const { cluster, first, others } = setting;
     const [dead = first, third = first] = others;
@@ -270,7 +270,7 @@ describe('with an owner that will never come back', () => {
     await allHold(setting, 'acknowledged');
   });
 
-  it('for good: whatever that one alone knew, all agree once it is back against expectation', async () => {
+  it('permanently: if that owner returns after all, all owners agree about the writes that only it had', async () => {
     const setting = await started(3);
     const { cluster, first, others } = setting;
     const [dead = first, third = first] = others;
@@ -289,7 +289,7 @@ describe('with an owner that will never come back', () => {
     expect(rest).toEqual([one, one]);
   });
 
-  it('so that one whose folder was lost can catch up with the damaged partition', async () => {
+  it('so that an owner that lost its data folder can resync the damaged partition', async () => {
     const setting = await started(5);
     const { cluster, first, others } = setting;
     const [dead = first, lost = first] = others;

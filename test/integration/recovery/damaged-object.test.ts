@@ -65,7 +65,7 @@ describe('an owner with a damaged object', () => {
     others = KEYS.filter((key) => key !== victim);
   });
 
-  it('has it again from the other owners, and every other write that it missed', async () => {
+  it('restores it from the other owners, with every other write that it missed', async () => {
     await missAll(victim, (key) => put(key, 'second', { w: 2 }));
     await cluster.start(['n3']);
     await cluster.until(() => KEYS.every((key) => holds(key, 'second')), 'n3 to have all keys', 20_000);
@@ -75,7 +75,7 @@ describe('an owner with a damaged object', () => {
     expect(cluster.fatal).toEqual(new Map());
   });
 
-  it('shows nothing of it and takes in nothing for it, while one of the other owners cannot be asked (catch-up-after-loss)', async () => {
+  it('neither serves it nor accepts writes to it while another owner is unreachable (catch-up-after-loss)', async () => {
     hintsAreLost = true;
     readsAreLost = true;
     await cluster.stop('n3');
@@ -92,7 +92,7 @@ describe('an owner with a damaged object', () => {
     await cluster.until(() => holds(victim, 'first'), 'n3 to have it again', 20_000);
   });
 
-  it('takes in every other write that it missed, of the same partition too, while it cannot be restored', async () => {
+  it('receives every other write that it missed, even in the same partition, while the object cannot be restored', async () => {
     readsAreLost = true;
     await missAll(victim, (key) => put(key, 'second', { w: 2 }));
     await cluster.start(['n3']);
@@ -101,7 +101,7 @@ describe('an owner with a damaged object', () => {
     expect(cluster.fatal).toEqual(new Map());
   });
 
-  it('takes them in where nobody remembers which they were, too', async () => {
+  it('receives those writes even if no owner remembers which ones it missed', async () => {
     readsAreLost = true;
     hintsAreLost = true;
     await cluster.stop('n3');
@@ -113,7 +113,7 @@ describe('an owner with a damaged object', () => {
     expect(cluster.node('n3').replicas.damaged.count).toBe(1);
   });
 
-  it('does not keep the others from what it has in the other partitions, while it cannot be restored', async () => {
+  it('still sends its other partitions to the other owners while the object cannot be restored', async () => {
     // Only n3 has these writes, and it no longer knows their keys, so its partitions are compared in full.
     const where = partitionOf(victim);
     const elsewhere = others.filter((key) => partitionOf(key) !== where);
@@ -131,7 +131,7 @@ describe('an owner with a damaged object', () => {
     );
   });
 
-  it('looks through the partition, and says that it is damaged, once and not in every round', async () => {
+  it('scans the partition and reports the damage once, not in every round', async () => {
     readsAreLost = true;
     await cluster.stop('n3');
     await damage('n3', victim);
@@ -142,7 +142,7 @@ describe('an owner with a damaged object', () => {
     expect(cluster.log.filter(isSaid).length - before).toBe(1);
   });
 
-  it('goes on with its exchanges while an owner is connected and answers nothing about many damaged objects', async () => {
+  it('continues to sync while a connected owner does not reply about many damaged objects', async () => {
     readsAreLost = true;
     const where = new Map(KEYS.map((key) => [key, partitionOf(key)]));
     await cluster.stop('n3');
@@ -158,7 +158,7 @@ describe('an owner with a damaged object', () => {
     await cluster.until(() => cluster.node('n3').contents.unknown === 0, 'the contents to be counted', 10_000);
   });
 
-  it('is mended of a key that was deleted meanwhile: nothing is left of it', async () => {
+  it('is repaired if the key was deleted in the meantime, and stores nothing for it', async () => {
     await missAll(victim, (key) => remove(key, { w: 2 }));
     await cluster.start(['n3']);
     const left = () => cluster.store('n3').scan(partitionOf(victim), undefined, 100);
@@ -166,7 +166,7 @@ describe('an owner with a damaged object', () => {
     expect(cluster.node('n3').recovery.restored).toBe(1);
   });
 
-  it('says that it still differs in that partition, and in no other', async () => {
+  it('reports that it still differs in that partition, and in no other', async () => {
     readsAreLost = true;
     await missAll(victim, (key) => put(key, 'second', { w: 2 }));
     await cluster.start(['n3']);
@@ -179,7 +179,7 @@ describe('an owner with a damaged object', () => {
     ]);
   });
 
-  it('compares every other partition in full, when the others do not remember what they wrote', async () => {
+  it('compares every other partition in full if the other owners do not remember their writes', async () => {
     readsAreLost = true;
     await missAll(victim, (key) => remove(key, { w: 2 }));
     for (const node of ['n1', 'n2']) {

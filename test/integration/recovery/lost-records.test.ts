@@ -13,14 +13,14 @@ const only = partition(0);
 const KEYS = Array.from({ length: 6 }, (_, i) => `k${i}`);
 
 describe.each(['key', 'record'] as const)('an owner that loses the %s of a value', (loss) => {
-  it.each([1, 2])('does not hide it from a read with r=%i, and gets it back', async (r) => {
+  it.each([1, 2])('does not hide the value from a read with r=%i, and restores it', async (r) => {
     const cluster = await filled();
     lose(cluster, 'n1', 'k3', loss);
     expect(await read(cluster, 'n1', 'k3', r)).toEqual(['k3']);
     await expectRestored(cluster, 'n1', 'k3');
   });
 
-  it('while it is stopped gets it back, although nobody reads it', async () => {
+  it('restores the value without any read if it was lost while the node was stopped', async () => {
     const cluster = await filled();
     await cluster.stop('n1');
     lose(cluster, 'n1', 'k3', loss);
@@ -40,7 +40,7 @@ describe.each(['key', 'record'] as const)('an owner that loses the %s of a value
     await cluster.until(() => hash() === before, 'the same hash');
   });
 
-  it('does not pass that on to an owner that compares all keys with it', async () => {
+  it('does not spread the loss to an owner that compares all keys with it', async () => {
     const cluster = await filled();
     await cluster.stop('n3');
     await cluster.settle(cluster.node('n1').api.keys.write(put('missed', 'missed')));
@@ -113,7 +113,7 @@ describe.each([ASCENDING, DESCENDING])(
   },
 );
 
-it('a record whose partition bits have flipped does not pass for its key', async () => {
+it('a record whose partition bits have flipped is not mistaken for its key', async () => {
   const cluster = await filled();
   const key = objectKey('b', 'k5');
   cluster.disk('n1').state.misname(objectStateKey(only, key), objectStateKey(partition(0x8000), key));
@@ -121,7 +121,7 @@ it('a record whose partition bits have flipped does not pass for its key', async
   await expectRestored(cluster, 'n1', 'k5');
 });
 
-it('owners that have each lost another value all get theirs back', async () => {
+it('owners that have each lost a different value all restore theirs', async () => {
   const cluster = await filled();
   for (const [i, id] of cluster.ids.entries()) {
     await cluster.stop(id);
@@ -156,7 +156,7 @@ it('with two of five nodes down, the value is never absent, and is restored once
   await expectRestored(cluster, damaged, 'k3');
 });
 
-it('an owner that starts without most of its keys, with two of five nodes down, gets all of them back', async () => {
+it('an owner that starts without most of its keys, with two of five nodes down, restores all of them', async () => {
   const cluster = await filled({ nodes: 5 });
   const names = Array.from({ length: 150 }, (_, i) => `m${i}`);
   await cluster.settle(Promise.all(names.map((key) => cluster.node('n1').api.keys.write(put(key, key, { w: 3 })))));
@@ -172,7 +172,7 @@ it('an owner that starts without most of its keys, with two of five nodes down, 
 });
 
 it.each(['nothing', 'a key', 'several keys', 'a key and the fingerprints'])(
-  'a delete that only one owner has left does not return if that owner loses %s',
+  'a deleted value does not reappear if the only owner that still has the delete loses %s',
   async (loss) => {
     const cluster = await filled();
     await cluster.stop('n3');

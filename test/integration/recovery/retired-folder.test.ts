@@ -59,14 +59,14 @@ function isHeldBy({ cluster, key }: Setting, id: string): boolean {
   return Buffer.from(stored).includes('acknowledged');
 }
 
-it('takes nothing away from the other owners that all of them have acknowledged', async () => {
+it('an old data folder that is put back erases no write that all other owners acknowledged', async () => {
   const setting = await putBack();
   const { cluster, key } = setting;
   expect(cluster.ids.map((id) => isHeldBy(setting, id))).toEqual([true, true, true]);
   expect(valuesOf(await cluster.settle(cluster.node('n1').api.keys.get(get(key, { r: 3 }))))).toContain('acknowledged');
 });
 
-it('does not have reads take it away for good', async () => {
+it('reads do not permanently erase an acknowledged write after an old data folder is put back', async () => {
   const setting = await putBack();
   const { cluster, key } = setting;
   await cluster.settle(cluster.node('n1').api.keys.get(get(key, { r: 3 })));

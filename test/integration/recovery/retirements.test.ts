@@ -84,8 +84,8 @@ beforeEach(async () => {
   await writeAll('before');
 });
 
-describe('actors that have ended', () => {
-  it('leave one floor per member in the clocks, however often their nodes have started', async () => {
+describe('previous incarnations of a node', () => {
+  it('leave one floor per member in the clocks, however often the nodes restart', async () => {
     for (let round = 0; round < 3; round++) {
       for (const id of cluster.ids) await restart(id);
       await writeAll(`round ${round}`);
@@ -96,7 +96,7 @@ describe('actors that have ended', () => {
     for (const key of KEYS) expect(await shownOf(key)).toEqual(['round 2']);
   });
 
-  it('leave nothing of what was deleted', async () => {
+  it('leave no trace of deleted values', async () => {
     for (const id of cluster.ids) await restart(id);
     for (const key of KEYS) {
       const { context } = await cluster.settle(api('n1').keys.get(get(key)));
@@ -110,7 +110,7 @@ describe('actors that have ended', () => {
     }
   });
 
-  it('stay folded when the power fails', async () => {
+  it('stay retired after a power failure', async () => {
     await restart('n1');
     await foldedEverywhere();
     // The pruned clocks are flushed with the next exchange.
@@ -125,7 +125,7 @@ describe('actors that have ended', () => {
     ).toBe(true);
   });
 
-  it('are left alone while a node is away', async () => {
+  it('are not retired while a node is unreachable', async () => {
     await cluster.crash('n3');
     await cluster.pass(1000);
     let restarted = 0;
@@ -140,7 +140,7 @@ describe('actors that have ended', () => {
     await cluster.until(() => floorOf('n1') === incarnationOf('n1') - 1, 'the retirement');
   });
 
-  it('are left alone while owners differ in what they wrote', async () => {
+  it('are not retired while the owners disagree about their writes', async () => {
     const key = 'lone';
     // The last writes of the first node reach one other owner, and are not passed on by anti-entropy.
     const isSync = (message: Uint8Array) => [METHOD.sync, METHOD.missing].some((one) => one === requestMethod(message));
@@ -157,15 +157,15 @@ describe('actors that have ended', () => {
   });
 });
 
-describe('a late write of an actor that has ended', () => {
+describe('a late write of a previous incarnation', () => {
   const stray = (incarnation: LogIndex): Dot => ({ actor: actorOf(memberNumber(1), incarnation), counter: 999 });
 
-  it('is taken in as long as nobody has promised anything', async () => {
+  it('is accepted until a node has promised to reject it', async () => {
     const incarnation = incarnationOf('n1');
     expect(await bring('n2', 'n3', 'key-0', stray(incarnation))).toMatchObject({ kind: 'reply' });
   });
 
-  it('is refused after the retirement, and overwrites nothing', async () => {
+  it('is rejected after the retirement, and overwrites nothing', async () => {
     const incarnation = incarnationOf('n1');
     await restart('n1');
     await foldedEverywhere();
@@ -175,7 +175,7 @@ describe('a late write of an actor that has ended', () => {
     expect(cluster.node('n2').recovery.rejected).toBe(1);
   });
 
-  it('is refused after a promise that led to nothing, by a later start of the node too', async () => {
+  it('is rejected after a promise that led to no retirement, even if the node restarts', async () => {
     const incarnation = incarnationOf('n1');
     cluster.node('n1').membership.transferLeadership();
     await cluster.until(() => cluster.node('n2').membership.leader !== 'n1', 'another leader');
@@ -201,7 +201,7 @@ describe('a late write of an actor that has ended', () => {
   });
 });
 
-describe('a late write of an actor that has ended, and that a fallback was to keep', () => {
+describe('a late write of a previous incarnation that was sent to a fallback', () => {
   /** An owner, and the fallback that keeps a hint for it. Neither leads. */
   const [owner, fallback] = ['n3', 'n4'];
   const isPromise = (message: Uint8Array): boolean => {
@@ -229,7 +229,7 @@ describe('a late write of an actor that has ended, and that a fallback was to ke
     return { key, at, owners, stray };
   }
 
-  it('is not lost when it passes on to its owner between what the two of them promise', async () => {
+  it('is not lost if it is handed off between the promises of its owner and of the fallback', async () => {
     const { key, at, owners, stray } = await startFourNodes();
     const storedAt = (id: string) => cluster.store(id).read(at, objectKey('b', key));
     let heldBack: Uint8Array | undefined;
@@ -253,7 +253,7 @@ describe('a late write of an actor that has ended, and that a fallback was to ke
     for (const id of owners) expect(Buffer.from(storedAt(id) ?? []).includes(formatDot(stray))).toBe(true);
   });
 
-  it('takes no later write with it, if a read error hid it and the fallback has not heard of the retirement', async () => {
+  it('erases no later write if a read error hid it and the fallback has missed the retirement', async () => {
     const { key, at, stray } = await startFourNodes();
     const [store, { hints }] = [cluster.store(fallback), cluster.node(fallback)];
     const meta = store.meta.bind(store);
@@ -280,8 +280,8 @@ describe('a late write of an actor that has ended, and that a fallback was to ke
   });
 });
 
-describe('a node that does not hear of a retirement', () => {
-  it('exchanges with those that have folded, at no cost, and folds later', async () => {
+describe('a node that misses a retirement', () => {
+  it('syncs at no extra cost with nodes that have applied it, and applies it later', async () => {
     // The first node is the leader from the start, and remains so.
     const behind = 'n2';
     const others = ['n1', 'n3'];
@@ -308,7 +308,7 @@ describe('a node that does not hear of a retirement', () => {
   });
 });
 
-it('a hint that is extended after a retirement keeps the values of the retired actor', async () => {
+it('a hint that is extended after a retirement keeps the values of the retired incarnation', async () => {
   const { context } = await cluster.settle(api('n1').keys.get(get('k')));
   const old = 'old'.repeat(1000);
   cluster.loses = (_, __, message) => isRetirement(message);

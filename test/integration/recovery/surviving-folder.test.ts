@@ -46,13 +46,13 @@ async function lose(...ids: string[]): Promise<void> {
   }
 }
 
-describe('a cluster that is recovered from one folder', () => {
+describe('a cluster that is recovered from one data folder', () => {
   beforeEach(async () => {
     cluster = new InProcessCluster();
     await cluster.start();
   });
 
-  it('keeps the tokens that the folder knows, unless they are left out', async () => {
+  it('keeps the tokens in the folder, unless the operator excludes them', async () => {
     const token = { id: 'one', name: 'web', digest: 'd', rules: { read: [], write: [], metrics: true, admin: false } };
     await cluster.settle(membershipOf('n3').proposals.changeAccess({ kind: 'add', token }, 5000));
     for (const [access, tokens] of [
@@ -93,7 +93,7 @@ describe('a cluster that is recovered from one folder', () => {
     expect(await torn.items('n3')).toEqual(itemsUpTo(1));
   });
 
-  it('has on all nodes what was written to all, survives the loss of any two disks, and is the same cluster', async () => {
+  it('has every fully replicated write on all nodes, survives the loss of any two disks, and keeps its identity', async () => {
     for (let i = 0; i < 20; i++) await write('n1', `k${i}`, `v${i}`);
     await cluster.settle(membershipOf('n1').proposals.putBucket('b', { r: 1 }, 5000));
     const before = stateOf('n3');
@@ -115,7 +115,7 @@ describe('a cluster that is recovered from one folder', () => {
     expect(cluster.fatal.size).toBe(0);
   });
 
-  it('grants nothing that the lost group may have granted, and understands the contexts that it gave', async () => {
+  it('reuses no incarnation that the lost group may have granted, and accepts the contexts that it issued', async () => {
     const { context } = await write('n1', 'k', 'before');
     const granted = Math.max(...(stateOf('n1')?.members.map(({ grant: incarnation }) => incarnation) ?? []));
     await lose('n1', 'n2');
@@ -129,7 +129,7 @@ describe('a cluster that is recovered from one folder', () => {
     expect(await read('n3', 'k', 'all')).toEqual(['after']);
   });
 
-  it('can be recovered again, also after it has lost another majority', async () => {
+  it('can be recovered again, even after it loses another majority', async () => {
     await write('n1', 'k', 'v');
     await lose('n1', 'n2');
     await cluster.crash('n3');
@@ -145,7 +145,7 @@ describe('a cluster that is recovered from one folder', () => {
     expect([await read('n2', 'k'), await read('n3', 'k2')]).toEqual([['v'], ['v2']]);
   });
 
-  it('does not serve reads before it has asked the other owners for what the folder lacks', async () => {
+  it('serves no reads until it has asked the other owners for the data that the folder lacks', async () => {
     await lose('n1', 'n2');
     await cluster.crash('n3');
     await recover('n3');
@@ -155,13 +155,13 @@ describe('a cluster that is recovered from one folder', () => {
   });
 });
 
-describe('the other members that are left', () => {
+describe('the other surviving members', () => {
   beforeEach(async () => {
     cluster = new InProcessCluster({ nodes: 5, n: 3 });
     await cluster.start();
   });
 
-  it('come back with their objects, also those that only they have', async () => {
+  it('rejoin with their objects, including those that only they have', async () => {
     for (let i = 0; i < 40; i++) await write('n1', `k${i}`, `v${i}`);
     await lose('n1', 'n2', 'n3');
     for (const id of ['n4', 'n5']) await cluster.crash(id);
@@ -179,13 +179,13 @@ describe('the other members that are left', () => {
   });
 });
 
-describe('the group that was given up, when its majority returns after all', () => {
+describe('the abandoned metadata group, if its majority returns after all', () => {
   beforeEach(async () => {
     cluster = new InProcessCluster();
     await cluster.start();
   });
 
-  it('is shut out, and its members join the recovered one with what they wrote meanwhile', async () => {
+  it('is fenced off, and its members join the recovered group with the writes they made in the meantime', async () => {
     await write('n1', 'k', 'v');
     for (const id of cluster.ids) await cluster.crash(id);
     await recover('n3');
@@ -200,7 +200,7 @@ describe('the group that was given up, when its majority returns after all', () 
     expect(cluster.fatal.size).toBe(0);
   });
 
-  it('does not let in a second recovery from another folder, and says so', async () => {
+  it('rejects a second recovery from another folder, and reports it', async () => {
     await write('n1', 'k', 'v');
     for (const id of cluster.ids) await cluster.crash(id);
     await recover('n3');

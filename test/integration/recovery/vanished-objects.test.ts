@@ -10,7 +10,7 @@ import { get, put, valuesOf } from '../../support/requests.ts';
 const only: Partition = partition(0);
 
 describe('an object that has vanished from an owner’s disk', () => {
-  it('is shown and kept by all, whoever is asked first', async () => {
+  it('is returned and kept by all owners, whichever is asked first', async () => {
     const cluster = await filled(3);
     await startWithout(cluster, 'n2', 'k5');
     for (const r of [2, 1]) expect(await read(cluster, 'n2', 'k5', r)).toEqual(['v5']);
@@ -22,7 +22,7 @@ describe('an object that has vanished from an owner’s disk', () => {
     expect(cluster.log.filter((line) => line.includes(OBJECTS_VANISHED))).toHaveLength(1);
   });
 
-  it('takes nothing with it of what the others on that disk had overwritten', async () => {
+  it('does not undo overwrites of other keys on that disk', async () => {
     const cluster = await filled(3);
     await cluster.stop('n3');
     await write(cluster, 'n2', 'k1', 'newer', 2);
@@ -34,7 +34,7 @@ describe('an object that has vanished from an owner’s disk', () => {
     expect(await read(cluster, 'n3', 'k1', 1)).toEqual(['newer']);
   });
 
-  it('leaves the other keys of a cluster of one node as they are', async () => {
+  it('does not affect the other keys of a single-node cluster', async () => {
     const cluster = await filled(1);
     await startWithout(cluster, 'n1', 'k5');
     expect(await read(cluster, 'n1', 'k5', 1)).toEqual([]);
@@ -48,7 +48,7 @@ describe('an object that has vanished from an owner’s disk', () => {
 });
 
 describe('an object that has vanished from its only owner’s disk', () => {
-  it('leaves a clock that takes in ended actors as before, and no key with a context of its own', async () => {
+  it('leaves a clock that still retires previous incarnations, and no key with its own context', async () => {
     const cluster = await filled(1);
     for (const key of ['k1', 'k4']) await write(cluster, 'n1', key, 'newer', 1);
     const isRetired = () => (cluster.node('n1').membership.view?.state.retirements.size ?? 0) > 0;

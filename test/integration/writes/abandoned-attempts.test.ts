@@ -91,13 +91,13 @@ describe.each([3, 5])('on %i nodes, a first attempt that arrives after its ttl h
   });
 });
 
-describe.each([3, 5])('on %i nodes, a first attempt that begins after its retry', (nodes) => {
+describe.each([3, 5])('on %i nodes, a first attempt that starts after its retry', (nodes) => {
   describe.each(['an owner', 'a node that forwards it'])('at %s', (where) => {
     it.each([
       ['counter', increment(1), increment(10), '11'],
       ['set', add('a'), add('b'), '["a","b"]'],
       ['map', assign('name', 'Ada'), assign('name', 'Bob'), '{"name":"Bob"}'],
-    ] as const)('undoes no later change of a %s', async (type, early, later, expected) => {
+    ] as const)('does not undo a later change of a %s', async (type, early, later, expected) => {
       const { cluster, stalled, other, outsider, write, firstAttempt, ...started } = await start(nodes);
       started.withholdWrites();
       const first = firstAttempt(operation(type, early, { ttlMs: 2000 }));
@@ -111,7 +111,7 @@ describe.each([3, 5])('on %i nodes, a first attempt that begins after its retry'
   });
 });
 
-describe('an operation that has read for its receipt', () => {
+describe('an operation that has read a majority to find its receipt', () => {
   /** Holds the replies to the stalled owner's read back, and returns the function that delivers them. */
   function holdReplies({ cluster, stalled }: Awaited<ReturnType<typeof start>>) {
     const held: (() => void)[] = [];
@@ -130,7 +130,7 @@ describe('an operation that has read for its receipt', () => {
     ['counter', increment(1), increment(10), '11'],
     ['set', add('a'), add('a'), '["a"]'],
     ['map', assign('name', 'Ada'), assign('name', 'Bob'), '{"name":"Bob"}'],
-  ] as const)('does not overtake what its owner has added to a %s since', async (type, early, later, expected) => {
+  ] as const)('does not supersede what its owner has since added to a %s', async (type, early, later, expected) => {
     const started = await start();
     const { cluster, stalled, write, firstAttempt } = started;
     const deliver = holdReplies(started);
@@ -143,7 +143,7 @@ describe('an operation that has read for its receipt', () => {
     expect(await started.read()).toEqual([expected]);
   });
 
-  it('stores nothing at an owner that is cut off', async () => {
+  it('stores nothing at a partitioned owner', async () => {
     const { stalled, write, firstAttempt, cutOff, siblingsAt, cluster } = await start();
     cluster.loses = (from, to) => [from, to].includes(stalled);
     const { details } = await errorOf(write(stalled, firstAttempt(operation('set', add('a')))));
@@ -151,7 +151,7 @@ describe('an operation that has read for its receipt', () => {
     expect([details.outcome, siblingsAt(stalled)]).toEqual(['not_applied', []]);
   });
 
-  it('keeps the time of its arrival if it waits for a majority in vain', async () => {
+  it('keeps its arrival time if its wait for a majority fails', async () => {
     const { cluster, stalled, other, third, write, firstAttempt, call, heal, read } = await start(5);
     const isCut = (a: NodeId, b: NodeId) => a === stalled && [other, third].includes(b);
     cluster.loses = (from, to) => isCut(from, to) || isCut(to, from);
@@ -174,7 +174,7 @@ describe('an operation that has read for its receipt', () => {
     await cluster.pass(3000);
   }
 
-  it.each([0, 100])('follows an assignment from a clock that is ahead, beside %i other entries', async (count) => {
+  it.each([0, 100])('is ordered after an assignment from a fast clock, beside %i other entries', async (count) => {
     const { cluster, stalled, third, write, firstAttempt, withholdWrites, heal, read } = await start();
     await setHybridClockAhead(cluster, third);
     const fields = Array.from({ length: count }, (_, i) => assign(`f${i}`, i));
@@ -195,7 +195,7 @@ describe('an operation that has read for its receipt', () => {
     expect(await read()).toEqual([]);
   });
 
-  it('overtakes no assignment that follows its read while a member runs the previous release', async () => {
+  it('does not supersede an assignment made after its read while a member runs the previous release', async () => {
     const started = await start(3, true);
     const { cluster, stalled, write, firstAttempt } = started;
     const deliver = holdReplies(started);
@@ -207,7 +207,7 @@ describe('an operation that has read for its receipt', () => {
     expect(await started.read()).toEqual(['{"name":"Bob"}']);
   });
 
-  it('follows an assignment whose timestamp the summaries of the previous release omit', async () => {
+  it('is ordered after an assignment whose timestamp the previous release omits from its summaries', async () => {
     const { cluster, stalled, third, write, firstAttempt, read } = await start(3, true);
     await setHybridClockAhead(cluster, third);
     await write(third, operation('map', assign('name', 'Ada'), { w: 'all' }));
@@ -220,7 +220,7 @@ describe('an operation that has read for its receipt', () => {
     expect(await read()).toEqual(['{"name":"Bob"}']);
   });
 
-  it('follows an assignment that only a fallback with a clock ahead has shown it', async () => {
+  it('is ordered after an assignment that only a fallback with a fast clock returned', async () => {
     const { cluster, stalled, other, third, outsider, write, firstAttempt, read } = await start(5);
     await setHybridClockAhead(cluster, outsider);
     for (const id of [other, third]) await cluster.stop(id);
@@ -269,7 +269,7 @@ describe('an operation with an Idempotency-Key', () => {
     [{}, ['read at the owner']],
     [operation('set', add('a'), { ageMs: 0 }), ['read at the owner']],
     [operation('map', assign('a', 1), { ageMs: 0 }), ['read', 'read', 'read at the owner']],
-  ] as const)('leaves the read for its receipt to the owner that it is forwarded to: %j', async (request, expected) => {
+  ] as const)('leaves the receipt lookup to the owner that it is forwarded to: %j', async (request, expected) => {
     expect(await requestsOf('outsider', request)).toEqual(expected);
   });
 
@@ -327,7 +327,7 @@ describe('a duplicate entry', () => {
     );
   });
 
-  it('does not keep its field from getting another type', async () => {
+  it('does not prevent its field from changing type', async () => {
     const { call, retryElsewhere, heal, read } = await start();
     await retryElsewhere(operation('map', add('tea', 'items')));
     await call(operation('map', removal(undefined, 'items')));
@@ -349,7 +349,7 @@ describe('a duplicate entry', () => {
     expect(listed.entries).toEqual([]);
   });
 
-  it('stays if two clients add it, and their retries cross', async () => {
+  it('is kept if two clients add it and their retries interleave', async () => {
     const { other, write, abandon, cutOff, heal, read } = await start();
     const retries = [await abandon(operation('set', add('tea'))), await abandon(operation('set', add('tea')))];
     cutOff();
@@ -362,24 +362,27 @@ describe('a duplicate entry', () => {
     ['removal', 5, operation('map', removal(undefined, 'name'))],
     ['removal', 3, operation('map', removal(undefined, 'name'), { w: 1 })],
     ['delete', 5, remove('k')],
-  ])('stays if the late attempt of a %s takes its twin without a majority (%i nodes)', async (_, nodes, request) => {
-    const { cluster, stalled, other, outsider, write, firstAttempt, heal, read } = await start(nodes);
-    await write(other, operation('map', assign('age', 36), { w: 'all' }));
-    const minority = [stalled, outsider];
-    cluster.loses = (from, to) => minority.includes(from) !== minority.includes(to);
-    await cluster.pass(3000);
-    const late = firstAttempt(request);
-    await write(other, { ...late, ageMs: 500 });
-    const first = firstAttempt(operation('map', assign('name', 'Ada'), { w: 1 }));
-    await write(stalled, first);
-    await write(other, { ...first, ageMs: 500, w: 2 });
-    await write(stalled, late);
-    await heal();
-    const name = async () => JSON.parse((await read())[0] ?? '{}').name;
-    expect(await name()).toBe('Ada');
-    await cluster.pass(RECEIPTS_GONE_MS);
-    expect(await name()).toBe('Ada');
-  });
+  ])(
+    'is kept if the late attempt of a %s removes the other copy without a majority (%i nodes)',
+    async (_, nodes, request) => {
+      const { cluster, stalled, other, outsider, write, firstAttempt, heal, read } = await start(nodes);
+      await write(other, operation('map', assign('age', 36), { w: 'all' }));
+      const minority = [stalled, outsider];
+      cluster.loses = (from, to) => minority.includes(from) !== minority.includes(to);
+      await cluster.pass(3000);
+      const late = firstAttempt(request);
+      await write(other, { ...late, ageMs: 500 });
+      const first = firstAttempt(operation('map', assign('name', 'Ada'), { w: 1 }));
+      await write(stalled, first);
+      await write(other, { ...first, ageMs: 500, w: 2 });
+      await write(stalled, late);
+      await heal();
+      const name = async () => JSON.parse((await read())[0] ?? '{}').name;
+      expect(await name()).toBe('Ada');
+      await cluster.pass(RECEIPTS_GONE_MS);
+      expect(await name()).toBe('Ada');
+    },
+  );
 
   it('is deleted although its operation has also incremented a counter twice', async () => {
     const { cluster, third, call, retryElsewhere, heal, siblingsAt } = await start();
@@ -390,7 +393,7 @@ describe('a duplicate entry', () => {
     expect(decodeEntries(siblingsAt(third)).entries.filter(({ entry }) => entry.kind === 'member')).toEqual([]);
   });
 
-  it('does not let its key take a second type', async () => {
+  it('does not let its key have a second type', async () => {
     const { call, retryElsewhere, heal } = await start();
     await retryElsewhere(operation('set', add('tea')));
     await call(remove('k'));
@@ -399,7 +402,7 @@ describe('a duplicate entry', () => {
     expect((await errorOf(call(operation('set', add('milk'))))).code).toBe('wrong-type');
   });
 
-  it('stays while a member runs the previous release, which would show it', async () => {
+  it('is kept while a member runs the previous release, which would return it', async () => {
     const { call, retryElsewhere, heal, read } = await start(3, true);
     await retryElsewhere(operation('set', add('tea')));
     await call(operation('set', removal('tea')));
@@ -421,7 +424,7 @@ describe.each([3, 5])('on %i nodes, the first attempt of a retried write', (node
     expect(await read()).toEqual([]);
   });
 
-  it('erases nothing if it is a delete that begins twelve puts later', async () => {
+  it('erases nothing if it is a delete that starts twelve puts later', async () => {
     const { stalled, other, outsider, write, firstAttempt, call, read } = await start(nodes);
     const first = firstAttempt(remove('k'));
     await write(outsider || other, { ...first, ageMs: 500 });
@@ -448,21 +451,21 @@ describe('the receipts of retries', () => {
     return { ...started, receipts, overwriteLater };
   }
 
-  it('are limited to eight beside the others, and go once no other attempt can arrive', async () => {
+  it('are limited to eight beside the other receipts, and are dropped once no other attempt can arrive', async () => {
     const { receipts, overwriteLater } = await afterRetries();
     expect(receipts()).toEqual([1 + 8 + 8]);
     await overwriteLater();
     expect(receipts()).toEqual([1 + 8]);
   });
 
-  it('stay while an owner is cut off', async () => {
+  it('are kept while an owner is unreachable', async () => {
     const { receipts, cutOff, overwriteLater } = await afterRetries();
     cutOff();
     await overwriteLater();
     expect(receipts()).toEqual([1 + 8 + 8]);
   });
 
-  it('have no mark while a member runs the previous release', async () => {
+  it('are not marked while a member runs the previous release', async () => {
     expect((await afterRetries(true)).receipts()).toEqual([1 + 8]);
   });
 });
@@ -470,7 +473,7 @@ describe('the receipts of retries', () => {
 describe.each([
   ['an addition', operation('set', add('tea')), [operation('set', removal('tea'))]],
   ['a put', put('k', 'first'), [...Array.from({ length: 12 }, () => put('k', 'later')), remove('k')]],
-])('on five nodes, the first attempt of %s stays without effect', (_, first, later) => {
+])('on five nodes, the first attempt of %s has no effect', (_, first, later) => {
   async function afterLaterWrites() {
     const started = await start(5);
     await started.retryElsewhere(first);
@@ -478,7 +481,7 @@ describe.each([
     return started;
   }
 
-  it('if the cluster is restored from backups that were taken while its owner was cut off', async () => {
+  it('if the cluster is restored from backups taken while its owner was unreachable', async () => {
     const { cluster, heal, read } = await afterLaterWrites();
     const backups = await Promise.all(cluster.ids.map((id) => backupOf(cluster, id)));
     for (const id of cluster.ids) await cluster.crash(id);

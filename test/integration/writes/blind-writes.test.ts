@@ -78,19 +78,19 @@ describe('a write without a context (read-before-write)', () => {
     await cluster.pass(1500);
   };
 
-  it('deletes what its coordinator had missed, for all who read later', async () => {
+  it('deletes a value that its coordinator missed, for all later reads', async () => {
     await writeBehindFirst('x');
     await only([[first, third]], () => write(first, remove('k', { w: 2 })));
     expect(await shownByAny()).toEqual([[], [], []]);
   });
 
-  it('replaces what its coordinator had missed, for all who read later', async () => {
+  it('replaces a value that its coordinator missed, for all later reads', async () => {
     await writeBehindFirst('x');
     await only([[first, third]], () => write(first, put('k', 'y', { w: 2 })));
     expect(await shownByAny()).toEqual([['y'], ['y'], ['y']]);
   });
 
-  it('replaces what its coordinator had missed, though an owner has heard of a later write first', async () => {
+  it('replaces a value that its coordinator missed, even if an owner received a later write first', async () => {
     await only([...[first, third].map((one) => [second, one] as const)], () =>
       write(second, put('k', 'x', { w: 1, context: empty })),
     );
@@ -101,7 +101,7 @@ describe('a write without a context (read-before-write)', () => {
     expect(await readBy(first, second)).toEqual(['z']);
   });
 
-  it('with w=all replaces what one owner has acknowledged', async () => {
+  it('with w=all replaces a value that only one owner acknowledged', async () => {
     await only([...[first, second].map((one) => [third, one] as const)], () =>
       write(third, put('k', 'x', { w: 1, context: empty })),
     );
@@ -109,14 +109,14 @@ describe('a write without a context (read-before-write)', () => {
     expect(await shownByAny()).toEqual([[], [], []]);
   });
 
-  it('is answered with a context that covers all of it', async () => {
+  it('returns a context that covers everything it replaced', async () => {
     await writeBehindFirst('x');
     const { context } = await write(first, put('k', 'y', { w: 2 }));
     await write(second, put('k', 'z', { context, w: 3 }));
     expect(await shownByAny()).toEqual([['z'], ['z'], ['z']]);
   });
 
-  it('replaces what an owner had deleted alone, and forgotten in a restart, where others still have it', async () => {
+  it('replaces a value that other owners still hold after one owner deleted it alone and restarted', async () => {
     await writeBehindFirst('x');
     const seen = await cluster.settle(api(second).keys.get(get('k', { r: 1 })));
     await only(
@@ -132,7 +132,7 @@ describe('a write without a context (read-before-write)', () => {
     expect(await readBy(first, third)).toEqual(['y']);
   });
 
-  it('of a coordinator whose clock is ahead leaves the put that follows it', async () => {
+  it('does not erase the next put if its coordinator has a fast clock', async () => {
     cluster.wallAheadMs.set(first, 400);
     await writeBehindFirst('x');
     await write(first, remove('k', { w: 2 }));
@@ -144,7 +144,7 @@ describe('a write without a context (read-before-write)', () => {
     expect(await shownByAny()).toEqual([['y'], ['y'], ['y']]);
   });
 
-  it('that deletes, and arrives late, leaves what was written since by somebody who had not seen the delete', async () => {
+  it('keeps a concurrent write if it is a delete that arrives late', async () => {
     await writeBehindFirst('x');
     const kept: [string, string, Uint8Array][] = [];
     const losesBefore = cluster.loses;
@@ -164,13 +164,13 @@ describe('a write without a context (read-before-write)', () => {
     expect(await shownByAny()).toEqual([['y'], ['y'], ['y']]);
   });
 
-  it('leaves one of two values that are put at the same time through different owners, or both', async () => {
+  it('keeps one or both of two concurrent puts through different owners', async () => {
     const both = [write(second, put('k', 'a', { w: 2, context: empty })), write(first, put('k', 'b', { w: 2 }))];
     await Promise.all(both);
     for (const shown of await shownByAny()) expect(shown).toContain('b');
   });
 
-  it('that comes again with its Idempotency-Key replaces what was there before it, and not what came since', async () => {
+  it('replaces only values older than its first attempt when retried with its Idempotency-Key', async () => {
     await writeBehindFirst('x');
     const once = remove('k', { w: 2, timeoutMs: 300, idempotencyKey: 'd' });
     const { loses } = cluster;
@@ -185,7 +185,7 @@ describe('a write without a context (read-before-write)', () => {
     expect(await readBy(second, third)).toEqual(['later']);
   });
 
-  it('deletes what its coordinator had missed, also where an owner that had it has lost its folder', async () => {
+  it('deletes a value that its coordinator missed, even if an owner of that value lost its data folder', async () => {
     await writeBehindFirst('x');
     await cluster.crash(second);
     cluster.wipe(second);
@@ -197,13 +197,13 @@ describe('a write without a context (read-before-write)', () => {
     expect(valuesOf(await cluster.settle(api(third).keys.get(get('k', { r: 2, sloppy: false }))))).toEqual([]);
   });
 
-  it('that deletes takes away a counter of which its coordinator had missed some', async () => {
+  it('deletes a counter of which its coordinator missed some increments', async () => {
     await only([[second, first]], () => write(second, { ...put('k', ''), change: counted, w: 2 }));
     await only([[first, third]], () => write(first, remove('k', { w: 2 })));
     expect(await shownByAny()).toEqual([[], [], []]);
   });
 
-  it('through a coordinator that has been away for long replaces all of its own key, and nothing of others', async () => {
+  it('replaces all values of its key, and none of other keys, after a long outage of its coordinator', async () => {
     await writeBehindFirst('x');
     const others = Array.from({ length: 1100 }, (_, i) => put(`other ${i}`, '', { w: 2, change: counted }));
     await only([[second, first]], () => cluster.settle(Promise.all(others.map((one) => api(second).keys.write(one)))));
@@ -212,13 +212,13 @@ describe('a write without a context (read-before-write)', () => {
     expect(valuesOf(await cluster.settle(api(first).keys.get(get('other 7', { r: 3 }))))).toEqual(['3']);
   });
 
-  it('leaves one of two that are told of each other', async () => {
+  it('keeps at least one of two concurrent puts that see each other', async () => {
     await doubtFirst();
     await Promise.all([write(first, put('k', 'a', { w: 2 })), write(second, put('k', 'b', { w: 2 }))]);
     for (const shown of await shownByAny()) expect(shown).not.toEqual([]);
   });
 
-  it('does not come back when it has been read and deleted before it was acknowledged', async () => {
+  it('does not reappear if it was read and deleted before it was acknowledged', async () => {
     await writeBehindFirst('x');
     const arrive = await begin(put('k', 'b'));
     const { context } = await cluster.settle(api(first).keys.get(get('k', { r: 1 })));
@@ -227,7 +227,7 @@ describe('a write without a context (read-before-write)', () => {
     for (const shown of await shownByAny()) expect(shown).not.toContain('b');
   });
 
-  it('that deletes, and is acknowledged late, leaves what was put since by somebody who had found nothing', async () => {
+  it('keeps a put made after an empty read if it is a delete that is acknowledged late', async () => {
     await write(first, put('k', 'x', { w: 3 }));
     await doubtFirst();
     const arrive = await begin(remove('k'));
@@ -237,7 +237,7 @@ describe('a write without a context (read-before-write)', () => {
     expect(await shownByAny()).toEqual([['y'], ['y'], ['y']]);
   });
 
-  it('leaves owners that have exchanged everything with the same', async () => {
+  it('leaves the owners identical once they have synced', async () => {
     await writeBehindFirst('x');
     await only([[first, third]], () => write(first, put('k', 'y', { w: 2 })));
     cluster.loses = () => false;
@@ -249,7 +249,7 @@ describe('a write without a context (read-before-write)', () => {
     expect([held[1], held[2]]).toEqual([held[0], held[0]]);
   });
 
-  it('brings along what has replaced a value that it covers', async () => {
+  it('also replicates the write that replaced a value that it covers', async () => {
     cluster.wallAheadMs.set(second, 400);
     await cluster.pass(700);
     await writeBehindFirst('x');
@@ -261,7 +261,7 @@ describe('a write without a context (read-before-write)', () => {
     expect(await readBy(first, third)).toEqual(['y']);
   });
 
-  it('that deletes needs no room for what its coordinator had missed', async () => {
+  it('needs no space for values that its coordinator missed if it is a delete', async () => {
     await writeBehindFirst('x');
     cluster.disk(first).isFull = true;
     await cluster.pass(1100);
@@ -269,13 +269,13 @@ describe('a write without a context (read-before-write)', () => {
     expect(await shownByAny()).toEqual([[], [], []]);
   });
 
-  it('replaces no counter that its coordinator had missed, since it would have been refused', async () => {
+  it('does not replace a counter that its coordinator missed, since that write would have been rejected', async () => {
     await only([[second, first]], () => write(second, { ...put('k', ''), change: counted, w: 2 }));
     await only([[first, third]], () => write(first, put('k', 'y', { w: 2 })));
     expect(await readBy(first, third)).toEqual(['y', '3']);
   });
 
-  it('stays when its bucket changes to the last write wins, after it has replaced one with an Idempotency-Key', async () => {
+  it('survives a change of its bucket to last-write-wins after it replaced a write with an Idempotency-Key', async () => {
     await writeBehindFirst('x', { idempotencyKey: 'x' });
     await only([[first, third]], () => write(first, put('k', 'y', { w: 2 })));
     await cluster.settle(api(first).putBucket('b', { conflict: 'lww' }, 2000));
@@ -283,7 +283,7 @@ describe('a write without a context (read-before-write)', () => {
     expect(await shownByAny()).toEqual([['y'], ['y'], ['y']]);
   });
 
-  it('that turns out to be a duplicate leaves what replaced its first copy, also once the last write wins', async () => {
+  it('keeps the value that replaced its first attempt if it is a duplicate, even under last-write-wins', async () => {
     await writeBehindFirst('x', { idempotencyKey: 'x' });
     const { context } = await cluster.settle(api(second).keys.get(get('k', { r: 1 })));
     await writeBehindFirst('y', { context });
@@ -300,7 +300,7 @@ describe('a write without a context (read-before-write)', () => {
     expect(await shownByAny()).toEqual([['y'], ['y'], ['y']]);
   });
 
-  it('that deletes, and is acknowledged late, leaves the put that followed it', async () => {
+  it('keeps the next put if it is a delete that is acknowledged late', async () => {
     const arrive = await begin(remove('k'));
     const { context } = await cluster.settle(api(first).keys.get(get('k', { r: 1 })));
     await only([[first, second]], () => write(first, put('k', 'y', { w: 2, context })));
@@ -310,7 +310,7 @@ describe('a write without a context (read-before-write)', () => {
     expect(await readBy(first, second)).toEqual(['y', 'later']);
   });
 
-  it('takes nothing away after its deadline, when its coordinator has stood still', async () => {
+  it('deletes nothing after its deadline if its coordinator was paused', async () => {
     await writeBehindFirst('x');
     const reply = api(first).keys.write(remove('k', { w: 2, timeoutMs: 1000 }));
     reply.catch(() => {});
@@ -325,7 +325,7 @@ describe('a write without a context (read-before-write)', () => {
     expect(await shownByAny()).toEqual([['x'], ['x'], ['x']]);
   });
 
-  it('that deletes takes away such a counter also where the last write wins', async () => {
+  it('deletes a counter that its coordinator missed, even under last-write-wins', async () => {
     await cluster.settle(api(first).putBucket('b', { conflict: 'lww' }, 2000));
     await cluster.pass(1000);
     await only([[second, first]], () => write(second, { ...put('k', ''), change: counted, w: 2 }));
@@ -334,7 +334,7 @@ describe('a write without a context (read-before-write)', () => {
   });
 });
 
-it('a blind write that a fallback coordinates replaces what suspected owners tell it of', async () => {
+it('a blind write that a fallback coordinates replaces the values that suspected owners report', async () => {
   const cluster = new InProcessCluster({ nodes: 5, n: 3, partitions: 1 });
   await cluster.start();
   const { owners, preferenceList } = cluster.node('n1').api.ringOf('b', 'k');

@@ -80,7 +80,7 @@ describe('the context of a write does not grow with earlier writes (short-contex
     expect(valuesOf(await read('n1', 3))).toEqual(['v99']);
   });
 
-  it('beside a sibling, which stays', async () => {
+  it('beside a sibling, which is kept', async () => {
     const { owners, chain, write, read, empty } = await fiveNodes();
     await write('n1', put('k', 'unseen', { context: empty }));
     const { context, longest } = await chain(owners);
@@ -140,7 +140,7 @@ describe('a chain of writes with w=1 beside a sibling (short-contexts)', () => {
   it.each<[string, (i: number) => Fields]>([
     ['fallbacks have acknowledged them', () => ({ w: 3 })],
     ['they were retried', (i) => ({ idempotencyKey: `${i}` })],
-  ])('also does so if %s', async (_, fields) => {
+  ])('also deletes its older value if %s', async (_, fields) => {
     const { first, others, extend, cutOff, valuesAfterDelete } = await besideSibling();
     await extend(5);
     await cutOff([first, ...others]);
@@ -148,7 +148,7 @@ describe('a chain of writes with w=1 beside a sibling (short-contexts)', () => {
     expect(await valuesAfterDelete()).toEqual(['unseen']);
   });
 
-  it('gets a short context again once the owners are back', async () => {
+  it('gets a short context again once the owners return', async () => {
     const { first, extend, cutOff } = await besideSibling();
     await cutOff([first]);
     expect(await extend(300)).toBeGreaterThan(500);

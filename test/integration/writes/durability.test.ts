@@ -9,7 +9,7 @@ describe('a write that is acknowledged as flushed', () => {
     { from: 'os', to: 'flush', asked: 'one that has heard' },
     { from: 'flush', to: 'os', asked: 'one that has not heard' },
   ] as const)(
-    'is on the disks of all owners that count, when the setting changes from $from to $to and $asked coordinates it',
+    'is on disk at every counted owner when the setting changes from $from to $to and $asked coordinates it',
     async ({ from, to }) => {
       const cluster = new InProcessCluster();
       await cluster.start();

@@ -30,23 +30,23 @@ async function start(...withRoom: readonly number[]): Promise<void> {
   await cluster.pass(1);
 }
 
-describe('a fallback without room for hints', () => {
+describe('a fallback without space for hints', () => {
   beforeEach(() => start(1));
 
-  it('leaves a write to the next one, wherever that was asked', async () => {
+  it('passes a write to the next fallback, whichever node received it', async () => {
     for (const node of fallbacks) expect((await write(node, { w: 1 }, node)).quorum).toMatchObject({ fallbacks: 1 });
     expect(hintsAt(0)).toBe(0);
     expect(hintsAt(1)).toBeGreaterThan(0);
   });
 
-  it('does so too with a write that has a context', async () => {
+  it('also passes on a write that has a context', async () => {
     const { context } = await write(fallback(0), { w: 1 });
     await write(fallback(0), { w: 1, context }, 'after');
     const found = await cluster.settle(cluster.node(fallback(0)).api.keys.get(get(KEY, { r: 1 })));
     expect([valuesOf(found), hintsAt(0)]).toEqual([['after'], 0]);
   });
 
-  it('is told of as unknown where the next one needs it', async () => {
+  it('is reported as failed, with an unknown outcome, if the quorum needs it', async () => {
     expect(await errorOf(write(fallback(0), { w: 2 }))).toMatchObject({
       code: 'quorum-not-met',
       details: { outcome: 'unknown', failed: expect.arrayContaining([expect.objectContaining({ node: fallback(0) })]) },
@@ -54,7 +54,7 @@ describe('a fallback without room for hints', () => {
   });
 });
 
-it('fallbacks that have no room, none of them, let the client come again later', async () => {
+it('a write fails with a retryable error if no fallback has space for hints', async () => {
   await start();
   for (const node of fallbacks) {
     const error = await errorOf(write(node, { w: 1 }));
@@ -63,7 +63,7 @@ it('fallbacks that have no room, none of them, let the client come again later',
   }
 });
 
-it('a fallback with a damaged hint of the key leaves a write to the next one', async () => {
+it('a fallback with a damaged hint for the key passes a write to the next fallback', async () => {
   await start(0, 1);
   await write(fallback(0), { w: 1 });
   await cluster.pass(50);

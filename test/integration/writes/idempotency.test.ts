@@ -11,7 +11,7 @@ describe('a write with an Idempotency-Key', () => {
   const write = (request: WriteRequest, node = 'n1') => cluster.settle(cluster.node(node).api.keys.write(request));
   const read = (request: GetRequest, node = 'n1') => cluster.settle(cluster.node(node).api.keys.get(request));
 
-  it('is carried out once, wherever it comes again, also after its value was replaced', async () => {
+  it('is applied once, whichever node receives the retry, even after its value was replaced', async () => {
     const { context } = await read(get('k'));
     const once = put('k', 'once', { context, idempotencyKey: 'a' });
     const first = await write(once);
@@ -22,7 +22,7 @@ describe('a write with an Idempotency-Key', () => {
     expect(valuesOf(await read(get('k', { r: 'all' })))).toEqual(['later']);
   });
 
-  it('is answered with a context that covers the first one', async () => {
+  it('returns a context that covers the first attempt', async () => {
     const once = put('context', 'once', { idempotencyKey: 'a' });
     await write(once);
     const { context } = await write(once);
@@ -30,14 +30,14 @@ describe('a write with an Idempotency-Key', () => {
     expect(valuesOf(await read(get('context', { r: 'all' })))).toEqual(['next']);
   });
 
-  it('must be the same write', async () => {
+  it('is rejected if its Idempotency-Key was used for a different write', async () => {
     await write(put('same', 'one', { idempotencyKey: 'a' }));
     const error = await errorOf(write(put('same', 'other', { idempotencyKey: 'a' })));
     expect(error).toMatchObject({ code: 'idempotency-mismatch', details: { outcome: 'not_applied' } });
     expect(valuesOf(await read(get('same')))).toEqual(['one']);
   });
 
-  it('is known again though its bucket gives values another time to live meanwhile', async () => {
+  it('is recognised as a retry even if the ttl of its bucket has changed', async () => {
     const once = put('lasting', 'one', { idempotencyKey: 'a' });
     await write({ ...once, ttlMs: 60_000 });
     await write({ ...once, ttlMs: 90_000 });
@@ -45,7 +45,7 @@ describe('a write with an Idempotency-Key', () => {
     expect(siblings.map(({ timestampMs, expiresMs = 0 }) => expiresMs - timestampMs)).toEqual([60_000]);
   });
 
-  it('is remembered for eight writes at least', async () => {
+  it('is remembered for at least eight writes', async () => {
     const once = put('eight', 'once', { idempotencyKey: 'first' });
     await write(once);
     for (let i = 0; i < 7; i++) await write(put('eight', `${i}`, { idempotencyKey: `${i}` }));
@@ -53,7 +53,7 @@ describe('a write with an Idempotency-Key', () => {
     expect(valuesOf(await read(get('eight', { r: 'all' })))).toEqual(['6']);
   });
 
-  it('that deletes does not delete what came after it', async () => {
+  it('does not delete later writes if it is a retried delete', async () => {
     await write(put('gone', 'old'));
     const once = remove('gone', { idempotencyKey: 'd' });
     await write(once);
@@ -63,7 +63,7 @@ describe('a write with an Idempotency-Key', () => {
     expect(valuesOf(await read(get('gone', { r: 'all' })))).toEqual(['new']);
   });
 
-  it('does not bring back what was deleted meanwhile', async () => {
+  it('does not restore a value that was deleted before the retry', async () => {
     const once = put('deleted', 'once', { idempotencyKey: 'a' });
     await write(once);
     await write(remove('deleted'), 'n2');
@@ -71,7 +71,7 @@ describe('a write with an Idempotency-Key', () => {
     expect((await read(get('deleted', { r: 'all' }))).siblings).toEqual([]);
   });
 
-  it('does not bring back what was replaced by a value that has expired', async () => {
+  it('does not restore a value whose replacement has expired', async () => {
     const once = put('expired', 'once', { idempotencyKey: 'a' });
     await write(once);
     await write(put('expired', 'brief', { ttlMs: 1000 }));
@@ -80,7 +80,7 @@ describe('a write with an Idempotency-Key', () => {
     expect((await read(get('expired', { r: 'all' }))).siblings).toEqual([]);
   });
 
-  it('is remembered for some minutes also by a delete where the last write wins', async () => {
+  it('is remembered for several minutes, even if it is a delete under last-write-wins', async () => {
     await cluster.settle(cluster.node('n1').api.putBucket('last', { conflict: 'lww' }, 2000));
     const inLast = { bucket: 'last' };
     const once = remove('gone', { ...inLast, idempotencyKey: 'd' });
@@ -92,7 +92,7 @@ describe('a write with an Idempotency-Key', () => {
     expect(valuesOf(await read(get('gone', { ...inLast, r: 'all' })))).toEqual(['new']);
   });
 
-  it('is known again though it was replaced through an owner that had never seen it', async () => {
+  it('is recognised as a retry after it was replaced through an owner that never received it', async () => {
     const { context } = await read(get('unseen'));
     const once = put('unseen', 'once', { context, idempotencyKey: 'a', w: 1, sloppy: false });
     cluster.loses = (_from, _to, message) => message.length > 0 && !isHeartbeat(message);
@@ -108,7 +108,7 @@ describe('a write with an Idempotency-Key', () => {
   });
 
   it.each(['read', 'write'])(
-    'is known again though it was replaced through an owner that had missed the last ones, with the context of a %s',
+    'is recognised as a retry after it was replaced through an owner that missed the latest writes, with the context of a %s',
     async (by) => {
       const [away, key, values]: [string, string, string[]] = ['n3', `away ${by}`, ['1', '2', '3', '4', '5']];
       let context = '';
@@ -126,7 +126,7 @@ describe('a write with an Idempotency-Key', () => {
   );
 
   it.each(['a context', 'none'])(
-    'with %s is not carried out again by an owner that was away, over what came later',
+    'with %s is not applied again over later writes by an owner that was unreachable',
     async (by) => {
       const key = `returned ${by}`;
       const [first = 'n1', other = 'n2'] = cluster.node('n1').api.ringOf('b', key).owners;
@@ -147,40 +147,37 @@ describe('a write with an Idempotency-Key', () => {
     ['was stopped', 'itself'],
     ['was stopped', 'a node that forwards it'],
     ['stood still', 'itself'],
-  ])(
-    'where the last write wins, is not the last one again at an owner that %s and is asked by %s',
-    async (away, by) => {
-      const large = new InProcessCluster({ nodes: 4, partitions: 2 });
-      const settle = <T>(promise: Promise<T>) => large.settle(promise);
-      await large.start();
-      await settle(large.node('n1').api.putBucket('last', { conflict: 'lww' }, 2000));
-      await large.pass(10_000);
-      const { owners } = large.node('n1').api.ringOf('last', 'k');
-      const [first = 'n1', other = 'n2'] = owners;
-      const asked = by === 'itself' ? first : (large.ids.find((id) => !owners.includes(id)) ?? '');
-      const inLast = { bucket: 'last', sloppy: false };
-      const once = put('k', 'once', { ...inLast, idempotencyKey: 'a' });
-      large.loses = (_from, to, message) =>
-        [...EXCHANGES, ...(to === first ? COPIES : [])].includes(requestMethod(message));
-      if (away === 'was stopped') await large.stop(first);
-      else large.pause(first);
-      await settle(large.node(other).api.keys.write(once));
-      await settle(large.node(other).api.keys.write(put('k', 'later', inLast)));
-      await large.pass(3000);
-      if (away === 'was stopped') await large.start([first]);
-      else large.resume(first);
-      large.node(first).membership.pauseDetector.check();
-      await large.pass(1000);
-      await settle(large.node(asked).api.keys.write(once));
-      large.loses = () => false;
-      for (const node of large.ids)
-        expect(valuesOf(await settle(large.node(node).api.keys.get(get('k', { bucket: 'last', r: 'all' }))))).toEqual([
-          'later',
-        ]);
-    },
-  );
+  ])('does not win again under last-write-wins at an owner that %s and is asked by %s', async (away, by) => {
+    const large = new InProcessCluster({ nodes: 4, partitions: 2 });
+    const settle = <T>(promise: Promise<T>) => large.settle(promise);
+    await large.start();
+    await settle(large.node('n1').api.putBucket('last', { conflict: 'lww' }, 2000));
+    await large.pass(10_000);
+    const { owners } = large.node('n1').api.ringOf('last', 'k');
+    const [first = 'n1', other = 'n2'] = owners;
+    const asked = by === 'itself' ? first : (large.ids.find((id) => !owners.includes(id)) ?? '');
+    const inLast = { bucket: 'last', sloppy: false };
+    const once = put('k', 'once', { ...inLast, idempotencyKey: 'a' });
+    large.loses = (_from, to, message) =>
+      [...EXCHANGES, ...(to === first ? COPIES : [])].includes(requestMethod(message));
+    if (away === 'was stopped') await large.stop(first);
+    else large.pause(first);
+    await settle(large.node(other).api.keys.write(once));
+    await settle(large.node(other).api.keys.write(put('k', 'later', inLast)));
+    await large.pass(3000);
+    if (away === 'was stopped') await large.start([first]);
+    else large.resume(first);
+    large.node(first).membership.pauseDetector.check();
+    await large.pass(1000);
+    await settle(large.node(asked).api.keys.write(once));
+    large.loses = () => false;
+    for (const node of large.ids)
+      expect(valuesOf(await settle(large.node(node).api.keys.get(get('k', { bucket: 'last', r: 'all' }))))).toEqual([
+        'later',
+      ]);
+  });
 
-  it('with w=1 costs no read where the last write wins, once the owners have heard of each other', async () => {
+  it('with w=1 needs no read under last-write-wins, once the owners have been in contact', async () => {
     await cluster.settle(cluster.node('n1').api.putBucket('usual', { conflict: 'lww' }, 2000));
     for (const other of ['n1', 'n2']) cluster.cut('n3', other);
     await cluster.pass(3000);
@@ -194,7 +191,7 @@ describe('a write with an Idempotency-Key', () => {
     expect(sent).not.toContain(METHOD.read);
   });
 
-  it('stays one value when two owners that did not know of each other have carried it out', async () => {
+  it('leaves one value if two owners applied it independently', async () => {
     const { context } = await read(get('twice'));
     const once = put('twice', 'once', { context, idempotencyKey: 'a', w: 1, sloppy: false });
     cluster.loses = (_from, _to, message) => message.length > 0 && !isHeartbeat(message);

@@ -6,7 +6,7 @@ import { get, put, remove, valuesOf } from '../../support/requests.ts';
 
 const EXCHANGES: readonly unknown[] = [METHOD.sync, METHOD.missing, METHOD.compare, METHOD.hint];
 
-it('what two owners and a fallback have shown to be gone stays gone, though only the fallback knew (monotonic-reads)', async () => {
+it('a deletion seen by a read of two owners and a fallback stays visible, although only the fallback had it (monotonic-reads)', async () => {
   const cluster = new InProcessCluster({ nodes: 5, n: 3, partitions: 1 });
   await cluster.start();
   const api = (node: string) => cluster.node(node).api;

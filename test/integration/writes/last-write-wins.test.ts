@@ -4,7 +4,7 @@ import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { get, put, remove, valuesOf } from '../../support/requests.ts';
 import { startWithBucket } from '../../support/touches.ts';
 
-describe('a bucket in which the last write wins', () => {
+describe('a last-write-wins bucket', () => {
   const cluster = new InProcessCluster({ partitions: 2 });
   beforeAll(async () => {
     await cluster.start();
@@ -20,7 +20,7 @@ describe('a bucket in which the last write wins', () => {
   };
   const objects = () => cluster.ids.map((id) => cluster.store(id).stats().objects);
 
-  it('has one value for each key, whichever owners took writes that had not seen each other', async () => {
+  it('has one value per key, whichever owners accepted concurrent writes', async () => {
     const { context } = await read(get('k', inLast));
     for (const [i, node] of cluster.ids.entries()) {
       await write(put('k', `${i}`, { ...inLast, context }), node);
@@ -29,7 +29,7 @@ describe('a bucket in which the last write wins', () => {
     for (const node of cluster.ids) expect(await values('k', node)).toEqual(['2']);
   });
 
-  it('is left as it is by a write that has lost and comes again', async () => {
+  it('is unchanged by the retry of a write that has lost', async () => {
     const { context } = await read(get('again', inLast));
     const lost = put('again', 'lost', { ...inLast, context, idempotencyKey: 'a' });
     await write(lost, 'n1');
@@ -40,14 +40,14 @@ describe('a bucket in which the last write wins', () => {
     for (const node of cluster.ids) expect(await values('again', node)).toEqual(['last']);
   });
 
-  it('lets any owner take a write', async () => {
+  it('lets any owner accept a write', async () => {
     for (const node of cluster.ids) {
       const { quorum } = await write(put('near', node, { ...inLast, w: 1 }), node);
       expect(quorum.timings.map((one) => one.node)).toContain(node);
     }
   });
 
-  it('does not show an older write that arrives after a delete, which leaves nothing in the end', async () => {
+  it('hides an older write that arrives after a delete, and eventually stores nothing', async () => {
     const before = objects();
     cutOff('n3', 'cut');
     await cluster.pass(1500);
@@ -63,7 +63,7 @@ describe('a bucket in which the last write wins', () => {
     expect(objects()).toEqual(before);
   });
 
-  it('shows the siblings of an ordinary bucket as one value once it becomes such a one', async () => {
+  it('returns one value for siblings written before it became last-write-wins', async () => {
     const bucket = { bucket: 'changes' };
     const { context } = await read(get('k', bucket));
     await write(put('k', 'one', { ...bucket, context }), 'n1');
@@ -84,7 +84,7 @@ describe('a bucket in which the last write wins', () => {
     expect(cluster.log.filter((line) => line.includes('differs from another owner'))).toEqual([]);
   });
 
-  it('has no place for siblings from before', async () => {
+  it('does not keep siblings written before it became last-write-wins', async () => {
     const bucket = { bucket: 'full' };
     const { context } = await read(get('k', bucket));
     for (const value of ['1', '2', '3', '4']) await write(put('k', value, { ...bucket, context }), 'n1');
@@ -94,7 +94,7 @@ describe('a bucket in which the last write wins', () => {
     expect(valuesOf(await read(get('k', { ...bucket, r: 'all' })))).toEqual(['39']);
   });
 
-  it('never shows again what has lost, also after the bucket has changed back', async () => {
+  it('never returns a losing write again, even after the bucket changes back to siblings', async () => {
     const bucket = { bucket: 'back' };
     const change = (conflict: 'lww' | 'siblings') =>
       cluster.settle(cluster.node('n2').api.putBucket('back', { conflict }, 2000));
@@ -111,7 +111,7 @@ describe('a bucket in which the last write wins', () => {
   });
 });
 
-it('siblings are kept by a node that has not heard yet that a bucket keeps them', async () => {
+it('a node keeps siblings before it learns that their bucket now keeps them', async () => {
   const cluster = new InProcessCluster({ partitions: 2 });
   await cluster.start();
   const bucket = { bucket: 'changes' };
@@ -135,7 +135,7 @@ it('siblings are kept by a node that has not heard yet that a bucket keeps them'
     expect(valuesOf(await read(node, { r: 'all' })).toSorted()).toEqual([leader, other].toSorted());
 });
 
-it('siblings are kept by an owner whose disk is too slow to learn that a bucket keeps them', async () => {
+it('an owner keeps siblings if its disk is too slow to record that their bucket now keeps them', async () => {
   const { cluster, api, write, read } = await startWithBucket({ conflict: 'lww' });
   const [slow = '', healthy = ''] = cluster.ids.filter((id) => id !== cluster.node(id).membership.leader);
   const { context } = await read('k');

@@ -75,7 +75,7 @@ describe('blind puts (read-before-write, ranked-races)', () => {
     expect(stored.map((bytes) => bytes && decodeContainer(bytes).context)).toEqual([[], [], []]);
   });
 
-  it('that race with an Idempotency-Key never reach the limit of siblings, and their retries change nothing', async () => {
+  it('that race with an Idempotency-Key never reach the sibling limit, and their retries change nothing', async () => {
     const { cluster, owners, begin, write, read } = await start();
     const keyed = (name: string) => put('k', name, { idempotencyKey: name });
     await cluster.settle(Promise.all(Array.from({ length: 6 }, (_, i) => begin(owners[i % 3] ?? '', keyed(`${i}`)))));
@@ -84,7 +84,7 @@ describe('blind puts (read-before-write, ranked-races)', () => {
     expect([shown.length, valuesOf(await read(owners[0]))]).toEqual([1, shown]);
   });
 
-  it('leave the last of a sequence, whatever the clocks and whichever owner is silent', async () => {
+  it('keep the last of a sequence, regardless of clock skew and of which owner is unresponsive', async () => {
     const { cluster, owners, write, settled } = await start();
     cluster.wallAheadMs.set(owners[0], 400).set(owners[2], -400);
     for (let i = 0; i < 9; i++) {
@@ -95,7 +95,7 @@ describe('blind puts (read-before-write, ranked-races)', () => {
     expect(await settled()).toEqual(['8']);
   });
 
-  it('do not bring back the loser of a race when the winner is deleted', async () => {
+  it('do not restore the loser of a race when the winner is deleted', async () => {
     const { cluster, owners, begin, write, read, settled } = await start();
     const written = await cluster.settle(Promise.all([0, 1].map((i) => begin(owners[i] ?? '', put('k', `${i}`)))));
     const [winner] = valuesOf(await read(owners[2]));
@@ -103,7 +103,7 @@ describe('blind puts (read-before-write, ranked-races)', () => {
     expect(await settled()).toEqual([]);
   });
 
-  it('of a fast clock, deleted before they are acknowledged, leave the put that follows', async () => {
+  it('from a fast clock do not erase the next put if they are deleted before they are acknowledged', async () => {
     const { cluster, owners, begin, write, read, settled } = await start();
     const [fast, second, third] = owners;
     cluster.wallAheadMs.set(fast, 450);
@@ -126,14 +126,14 @@ describe('blind puts (read-before-write, ranked-races)', () => {
 });
 
 describe('a write that needs no majority', () => {
-  it('replaces what its owner holds if it has no key', async () => {
+  it('replaces the values at its owner if it has no idempotency key', async () => {
     const { owners, write, read, isolate } = await start();
     await isolate(owners[0]);
     for (const text of ['a', 'b']) await write(owners[0], put('k', text, { w: 1 }));
     expect(valuesOf(await read(owners[0], 1))).toEqual(['b']);
   });
 
-  it('only adds a sibling if it is a keyed put, so that a retry erases nothing (idempotent-retries)', async () => {
+  it('only adds a sibling if it is a put with an idempotency key, so that a retry erases nothing (idempotent-retries)', async () => {
     const { owners, write, read, isolate, settled } = await start();
     const [alone, other] = owners;
     const { context: empty } = await read(alone);
@@ -148,14 +148,14 @@ describe('a write that needs no majority', () => {
     expect(await settled()).toEqual(['later']);
   });
 
-  it('succeeds if it is a keyed LWW put that has waited long for frozen owners', async () => {
+  it('succeeds if it is an LWW put with an idempotency key that has waited long for frozen owners', async () => {
     const { cluster, owners, write } = await start({}, 'lww');
     for (const owner of owners.slice(1)) cluster.pause(owner);
     const { quorum } = await write(owners[0], put('k', 'v', { w: 1, idempotencyKey: 'a', timeoutMs: 10_000 }));
     expect(quorum.owners).toBe(1);
   });
 
-  it('counts as new if it is a keyed delete', async () => {
+  it('counts as new if it is a delete with an idempotency key', async () => {
     const { owners, write, read, isolate } = await start();
     await write(owners[0], put('k', 'v', { w: 'all' }));
     await isolate(owners[0]);
@@ -163,7 +163,7 @@ describe('a write that needs no majority', () => {
     expect(valuesOf(await read(owners[0], 1))).toEqual([]);
   });
 
-  it('waits for silent owners one hedge delay without a key, and with one while they seem reachable', async () => {
+  it('waits for unresponsive owners for one hedge delay, or with an idempotency key while they seem reachable', async () => {
     const { cluster, owners, write } = await start();
     for (const owner of owners.slice(1)) cluster.pause(owner);
     const took = async (more: Partial<WriteRequest>) => {
@@ -185,7 +185,7 @@ it('a write that needs a majority is not applied without one', async () => {
   expect(await settled()).toEqual([]);
 });
 
-it('a retry that is known to be applied never says that nothing was stored (honest-outcomes)', async () => {
+it('a retry of a write that is known to be applied never reports that nothing was stored (honest-outcomes)', async () => {
   const { owners, write, isolate } = await start();
   const once = put('k', 'v', { idempotencyKey: 'a' });
   await write(owners[0], once);
@@ -209,7 +209,7 @@ describe('a write with a context, at an owner that has missed earlier writes (id
   const losesAllTo = (node: string) => (_: string, to: string, message: Uint8Array) =>
     REPAIRS.includes(requestMethod(message)) || (to === node && requestMethod(message) === METHOD.replicate);
 
-  it('leaves a key that remembers siblings which were merged', async () => {
+  it('keeps the receipts of siblings that were merged', async () => {
     const { cluster, owners, write, read, settled } = await start();
     const [first, second, behind] = owners;
     const { context } = await read(first);
@@ -223,7 +223,7 @@ describe('a write with a context, at an owner that has missed earlier writes (id
     expect(await settled()).toEqual(['last']);
   });
 
-  it('leaves a key that remembers what a retried put has replaced', async () => {
+  it('keeps the receipts of writes that a retried put replaced', async () => {
     const { cluster, owners, write, settled } = await start();
     const [first, , behind] = owners;
     cluster.loses = losesAllTo(behind);
@@ -235,7 +235,7 @@ describe('a write with a context, at an owner that has missed earlier writes (id
     expect(await settled()).toEqual(['last']);
   });
 
-  it('leaves a key that remembers what an LWW put without a key has replaced', async () => {
+  it('keeps the receipts of writes that an LWW put without an idempotency key replaced', async () => {
     const { cluster, owners, write, settled } = await start({}, 'lww');
     const [first, , behind] = owners;
     cluster.loses = losesAllTo(behind);
@@ -259,7 +259,7 @@ describe('a write with a context, at an owner that has missed earlier writes (id
     expect(await settled()).toEqual(['last']);
   });
 
-  it('replaces the copy that this owner holds of the write that its client has seen', async () => {
+  it('replaces the local copy of a write that its client has read', async () => {
     const { cluster, owners, write, read, settled } = await start();
     const [reader, other] = owners;
     cluster.loses = (_, __, message) => [...REPAIRS, METHOD.replicate].includes(requestMethod(message));
@@ -272,7 +272,7 @@ describe('a write with a context, at an owner that has missed earlier writes (id
     expect(await settled()).toEqual([]);
   });
 
-  it.each([0, 1])('leaves a write that a read of a missing sibling has not shown (copy %i)', async (holder) => {
+  it.each([0, 1])('keeps a write that the read of a missing sibling did not return (copy %i)', async (holder) => {
     const { cluster, owners, write, read, settled } = await start();
     const [behind = '', other = ''] = holder === 0 ? owners : [owners[1], owners[0]];
     const { context } = await read(other);
@@ -286,7 +286,7 @@ describe('a write with a context, at an owner that has missed earlier writes (id
   });
 });
 
-it('the only owner of a key drops an LWW loser that it had to keep while it was cut off', async () => {
+it('the only owner of a key drops an LWW loser that it had to keep during a network partition', async () => {
   const { cluster, owners, write, read, isolate } = await start({ n: 1 }, 'lww');
   const stored = () => cluster.store(owners[0]).read(partition(0), objectKey('b', 'k')) ?? new Uint8Array(0);
   const { context } = await read(owners[0]);
@@ -306,7 +306,7 @@ describe('local_quorum', () => {
     ['n2', 'n4', 'n6'],
   ] as const;
 
-  it('sends no read to another zone, and leaves one of the puts that race in its own', async () => {
+  it('sends no read to another zone, and keeps one of the puts that race in its own zone', async () => {
     const { cluster, begin, read } = await start({ nodes: 6, n: 6, zones: 2 });
     const asked = new Set<string>();
     cluster.loses = (_, to, message) => requestMethod(message) === METHOD.summary && !asked.add(to);
@@ -320,7 +320,7 @@ describe('local_quorum', () => {
     expect((await write('n1', put('k', 'v', { ...local, pw: 'all' }))).quorum.owners).toBe(6);
   });
 
-  it('replaces what it has read, keyed or not, and keeps the last put of each side of a partition', async () => {
+  it('replaces the values it read, with or without an idempotency key, and keeps the last put on each side of a partition', async () => {
     const { write, isolate, settled } = await start({ nodes: 6, n: 6, zones: 2 });
     const mend = await isolate(...rome);
     for (const id of [...rome, ...oslo])
@@ -330,27 +330,30 @@ describe('local_quorum', () => {
   });
 });
 
-describe('a node that is no owner (hedge-same-write)', () => {
-  it.each(['siblings', 'lww'] as const)('has its late hedge replace nothing later (%s)', async (conflict) => {
-    const { cluster, owners, stranger, write, settled } = await start({ nodes: 4, zones: 1 }, conflict);
-    const held: Uint8Array[] = [];
-    cluster.loses = (_, to, message) =>
-      to === owners[0] &&
-      requestMethod(message) !== METHOD.summary &&
-      (requestMethod(message) !== METHOD.store || held.push(Uint8Array.from(message)) > 0);
-    await write(stranger, put('k', 'hedged'));
-    await write(owners[1], put('k', 'later'));
-    cluster.loses = (_, __, message) => REPAIRS.includes(requestMethod(message));
-    expect(held).toHaveLength(1);
-    for (const message of held) cluster.send(stranger, owners[0], message);
-    await cluster.pass(10);
-    expect(await settled()).toEqual(['later']);
-  });
+describe('a node that is not an owner (hedge-same-write)', () => {
+  it.each(['siblings', 'lww'] as const)(
+    'does not replace later writes with a late hedged request (%s)',
+    async (conflict) => {
+      const { cluster, owners, stranger, write, settled } = await start({ nodes: 4, zones: 1 }, conflict);
+      const held: Uint8Array[] = [];
+      cluster.loses = (_, to, message) =>
+        to === owners[0] &&
+        requestMethod(message) !== METHOD.summary &&
+        (requestMethod(message) !== METHOD.store || held.push(Uint8Array.from(message)) > 0);
+      await write(stranger, put('k', 'hedged'));
+      await write(owners[1], put('k', 'later'));
+      cluster.loses = (_, __, message) => REPAIRS.includes(requestMethod(message));
+      expect(held).toHaveLength(1);
+      for (const message of held) cluster.send(stranger, owners[0], message);
+      await cluster.pass(10);
+      expect(await settled()).toEqual(['later']);
+    },
+  );
 
   describe.each([
     ['a put', put('k', 'later'), ['later']],
     ['a delete', remove('k'), []],
-  ])('has no copy of its put survive %s that follows', (_, request, left) => {
+  ])('leaves no copy of its put after %s that follows', (_, request, left) => {
     it('long after the timeout, if a paused owner holds that copy', async () => {
       const { cluster, owners, stranger, write, read, settled } = await start({ nodes: 4, zones: 1 });
       const [slow, other] = owners;
@@ -385,48 +388,45 @@ describe('a node that is no owner (hedge-same-write)', () => {
     });
   });
 
-  describe.each([undefined, 'a'])(
-    'has its put (key %s) stay deleted if all clocks then jump ahead',
-    (idempotencyKey) => {
-      const HOUR_MS = 3_600_000;
+  describe.each([undefined, 'a'])('keeps its put (key %s) deleted if all clocks then jump ahead', (idempotencyKey) => {
+    const HOUR_MS = 3_600_000;
 
-      it.each([HOUR_MS, 0])('while a copy is in flight, which arrives when they are %i ms ahead', async (aheadMs) => {
-        const { cluster, owners, stranger, write, settled } = await start({ nodes: 4, zones: 1 });
-        const [slow, other] = owners;
-        await cluster.pass(65_000);
-        const held: Uint8Array[] = [];
-        cluster.loses = (_, to, message) =>
-          to === slow && requestMethod(message) === METHOD.store && held.push(Uint8Array.from(message)) > 0;
-        const { context } = await write(stranger, put('k', 'hedged', { timeoutMs: 30_000, idempotencyKey }));
-        await write(other, remove('k', { context, w: 'all' }));
-        for (const ms of [HOUR_MS, aheadMs]) {
-          for (const id of cluster.ids) cluster.wallAheadMs.set(id, ms);
-          await cluster.pass(12_000);
-        }
-        cluster.loses = () => false;
-        expect(held).toHaveLength(1);
-        for (const message of held) cluster.send(stranger, slow, message);
-        expect(await settled()).toEqual([]);
-      });
+    it.each([HOUR_MS, 0])('while a copy is in flight, which arrives when they are %i ms ahead', async (aheadMs) => {
+      const { cluster, owners, stranger, write, settled } = await start({ nodes: 4, zones: 1 });
+      const [slow, other] = owners;
+      await cluster.pass(65_000);
+      const held: Uint8Array[] = [];
+      cluster.loses = (_, to, message) =>
+        to === slow && requestMethod(message) === METHOD.store && held.push(Uint8Array.from(message)) > 0;
+      const { context } = await write(stranger, put('k', 'hedged', { timeoutMs: 30_000, idempotencyKey }));
+      await write(other, remove('k', { context, w: 'all' }));
+      for (const ms of [HOUR_MS, aheadMs]) {
+        for (const id of cluster.ids) cluster.wallAheadMs.set(id, ms);
+        await cluster.pass(12_000);
+      }
+      cluster.loses = () => false;
+      expect(held).toHaveLength(1);
+      for (const message of held) cluster.send(stranger, slow, message);
+      expect(await settled()).toEqual([]);
+    });
 
-      it('while an owner has stored a copy that no sync has fetched', async () => {
-        const { cluster, owners, stranger, write, read, settled } = await start({ nodes: 4, zones: 1 });
-        const [slow, other] = owners;
-        await cluster.pass(65_000);
-        cluster.loses = (from, to, message) =>
-          REPAIRS.includes(requestMethod(message)) ||
-          ((from === slow || to === slow) && requestMethod(message) === METHOD.replicate);
-        const { context } = await write(stranger, put('k', 'hedged', { sloppy: false, idempotencyKey }));
-        await write(other, remove('k', { context, sloppy: false }));
-        expect(valuesOf(await read(slow, 1))).toEqual(['hedged']);
-        for (const id of cluster.ids) cluster.wallAheadMs.set(id, HOUR_MS);
-        await cluster.pass(5000);
-        expect(await settled()).toEqual([]);
-      });
-    },
-  );
+    it('while an owner has stored a copy that no sync has fetched', async () => {
+      const { cluster, owners, stranger, write, read, settled } = await start({ nodes: 4, zones: 1 });
+      const [slow, other] = owners;
+      await cluster.pass(65_000);
+      cluster.loses = (from, to, message) =>
+        REPAIRS.includes(requestMethod(message)) ||
+        ((from === slow || to === slow) && requestMethod(message) === METHOD.replicate);
+      const { context } = await write(stranger, put('k', 'hedged', { sloppy: false, idempotencyKey }));
+      await write(other, remove('k', { context, sloppy: false }));
+      expect(valuesOf(await read(slow, 1))).toEqual(['hedged']);
+      for (const id of cluster.ids) cluster.wallAheadMs.set(id, HOUR_MS);
+      await cluster.pass(5000);
+      expect(await settled()).toEqual([]);
+    });
+  });
 
-  it('has an LWW put stamped by one owner if it takes over a second to get there', async () => {
+  it('lets one owner timestamp an LWW put that takes over a second to arrive', async () => {
     const { cluster, stranger, write, settled } = await start({ nodes: 4 }, 'lww');
     const delayed = new Set<string>();
     cluster.loses = (from, to, message) => {
@@ -440,7 +440,7 @@ describe('a node that is no owner (hedge-same-write)', () => {
     expect(await settled()).toEqual(['v']);
   });
 
-  it("takes the owner's time for an LWW put if its own clock is behind the previous write", async () => {
+  it("uses the owner's time for an LWW put if its own clock is behind the previous write", async () => {
     const { cluster, owners, stranger, write, settled } = await start({ nodes: 4 }, 'lww');
     cluster.wallAheadMs.set(owners[0], 400);
     await write(owners[0], put('k', 'first', { w: 'all' }));

@@ -55,13 +55,13 @@ describe('a retry without a context, whose coordinator has missed the first atte
     return all;
   }
 
-  it('leaves the value that its coordinator holds', async () => {
+  it('keeps the value that its coordinator holds', async () => {
     const { owners, read, write } = await afterDelete();
     await write(owners[0], once);
     expect(valuesOf(await read(owners[0]))).toEqual(['other']);
   });
 
-  it('leaves it also if the other owners answer its read sooner than its coordinator', async () => {
+  it('keeps that value even if the other owners reply to its read before its coordinator', async () => {
     const { cluster, owners, read, write } = await afterDelete();
     const [first] = owners;
     const { context } = await cluster.settle(cluster.node(first).api.keys.get(get('k', { r: 1 })));
@@ -72,7 +72,7 @@ describe('a retry without a context, whose coordinator has missed the first atte
     expect(valuesOf(await read(first))).toEqual(['unflushed']);
   });
 
-  it('leaves a value of an owner that has missed the first attempt as well', async () => {
+  it('keeps the value of an owner that also missed the first attempt', async () => {
     const { owners, read, write } = await start(5);
     const [first, second, third] = owners;
     const { context } = await read(first);
@@ -82,7 +82,7 @@ describe('a retry without a context, whose coordinator has missed the first atte
     expect(valuesOf(await read(first)).toSorted()).toEqual(['once', 'other']);
   });
 
-  it('leaves a later value when it is sent twice, though its coordinator held nothing', async () => {
+  it('keeps a later value when it is sent twice, although its coordinator held nothing', async () => {
     const { owners, read, write } = await start(3);
     const [first, second] = owners;
     const { context } = await read(first);
@@ -93,7 +93,7 @@ describe('a retry without a context, whose coordinator has missed the first atte
     expect(valuesOf(await read(first)).toSorted()).toEqual(['once', 'other']);
   });
 
-  it('does not win again where the last write wins, though its coordinator has not noticed that it is behind', async () => {
+  it('does not win again under last-write-wins, although its coordinator does not know that it is stale', async () => {
     const { owners, read, write } = await start(3, 'lww');
     const [first, second] = owners;
     const { context } = await read(first);
@@ -117,7 +117,7 @@ it('a write reads first only if it has no context', async () => {
   expect(await readsOf({ idempotencyKey: 'has seen', context })).toBe(0);
 });
 
-it('a first attempt whose read fails late does not undo what followed its retry', async () => {
+it('a first attempt whose read fails late does not undo writes that followed its retry', async () => {
   const { cluster, owners, read, write } = await start(3, 'lww');
   const [first, second, third] = owners;
   const { context } = await read(first);
@@ -164,7 +164,7 @@ it("a fallback's hint does not count as an owner's response to the read", async 
   expect(valuesOf(await read(third)).toSorted()).toEqual(['once', 'other']);
 });
 
-it('a write that reads first is not held up by a minority that hangs', async () => {
+it('a write that reads first is not delayed by a minority that hangs', async () => {
   for (const hanging of [
     [1, 2],
     [3, 4],

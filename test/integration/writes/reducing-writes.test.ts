@@ -110,7 +110,7 @@ describe('on full disks', () => {
     expect((await read()).siblings).toEqual([]);
   });
 
-  it('a queue drains, also after writes of the same size have used their share of the reserve', async () => {
+  it('a queue can be drained, even after writes of the same size have used their share of the reserve', async () => {
     const { redis, leave } = await start({ conflict: 'refuse' });
     await redis('RPUSH a b c');
     await leave(IN_RESERVE);
@@ -121,7 +121,7 @@ describe('on full disks', () => {
     expect([await redis('LPOP'), await redis('LPOP')]).toEqual(['$1\r\nb', '$1\r\nc']);
   });
 
-  it('a linearizable write is not begun if only a minority has space', async () => {
+  it('a linearizable write is not started if only a minority has space', async () => {
     const { cluster, second, third, write, read, leave } = await start({ conflict: 'refuse' });
     await write(put('k', 'old', { w: 3 }));
     await leave(IN_RESERVE, [second, third]);

@@ -76,7 +76,7 @@ const FAULTS: Record<string, (started: Started) => Promise<void>> = {
 describe.each([
   ['set', 3],
   ['map', 5],
-] as const)('an operation on a %s on %i nodes sends what it changes, and counts once', (type, nodes) => {
+] as const)('an operation on a %s on %i nodes sends only its changes, and is applied once', (type, nodes) => {
   it.each(Object.entries(FAULTS))('with %s', async (name, fault) => {
     const started = await start(type, nodes);
     const { cluster, write, links, coordinators } = started;
@@ -103,7 +103,7 @@ describe.each([
   });
 });
 
-it('overlapping operations take one message again after one was lost', async () => {
+it('overlapping operations return to one message each after a message is lost', async () => {
   const { cluster, a, c, write } = await start('set', 3);
   cluster.loses = (_, to, message) => to === c && requestMethod(message) === METHOD.replicate;
   await cluster.settle(write(a, [add('lost')]));

@@ -59,20 +59,20 @@ beforeEach(async () => {
 });
 
 describe('a sloppy write', () => {
-  it('counts owners alone while they are all there', async () => {
+  it('counts only owners while all of them are reachable', async () => {
     expect(counted(await write(owner(0), { w: 'all' }))).toEqual([3, 0]);
     await cluster.pass(50);
     expect(cluster.ids.map((id) => cluster.node(id).hints.count)).toEqual([0, 0, 0, 0, 0]);
   });
 
-  it('has a fallback stand in for an owner that is away, and says so', async () => {
+  it('uses a fallback for an unreachable owner, and reports it', async () => {
     await crash(owner(1));
     expect(counted(await write(owner(0), { w: 'all' }))).toEqual([2, 1]);
     // Which one depends on the zones that the other owners leave uncovered.
     expect(fallbacks.flatMap(keptAt)).toEqual([numberOf(owner(1))]);
   });
 
-  it('gives each owner that is away a fallback of its own', async () => {
+  it('uses a separate fallback for each unreachable owner', async () => {
     await crash(owner(1), owner(2));
     expect(counted(await write(owner(0), { w: 'all' }))).toEqual([1, 2]);
     expect([...keptAt(fallback(0)), ...keptAt(fallback(1))].sort()).toEqual([owner(1), owner(2)].map(numberOf).sort());
@@ -85,7 +85,7 @@ describe('a sloppy write', () => {
     expect(counted(await write(owner(0), { w: 'all', pw: 1 }))).toEqual([1, 2]);
   });
 
-  it('asks a fallback when an owner fails while it runs, and the next one when that fails', async () => {
+  it('tries a fallback if an owner fails during the write, and the next fallback if that one fails', async () => {
     cluster.pause(owner(1));
     cluster.pause(fallback(0));
     const written = api(owner(0)).keys.write(put(KEY, 'v', { w: 'all' }));
@@ -105,13 +105,13 @@ describe('a sloppy write', () => {
     expect(error).toMatchObject({ code: 'quorum-impossible', details: { outcome: 'not_applied' } });
   });
 
-  it('overwrites at a fallback what that keeps, wherever it was asked', async () => {
+  it('overwrites the value that a fallback holds, whichever node received the write', async () => {
     await crash(...owners);
     for (const [i, node] of [...fallbacks, ...fallbacks].entries()) await write(node, {}, `value ${i}`);
     expect(valuesOf(await read(fallback(0), { r: 2 }))).toEqual(['value 3']);
   });
 
-  it('stays beside what was written unseen by a fallback, once the owners are back', async () => {
+  it('becomes a sibling of a value that the fallback had not seen, once the owners return', async () => {
     await write(owner(0), { w: 'all' }, 'before');
     await crash(...owners);
     await write(fallback(0), {}, 'meanwhile');
@@ -122,7 +122,7 @@ describe('a sloppy write', () => {
     expect(found.siblings).toHaveLength(2);
   });
 
-  it('with a context replaces through a fallback what the client has seen', async () => {
+  it('with a context replaces the values that the client read, through a fallback', async () => {
     await write(owner(0), { w: 'all' }, 'before');
     const { context } = await read(owner(0));
     await crash(...owners);
@@ -132,7 +132,7 @@ describe('a sloppy write', () => {
     expect(valuesOf(await read(owner(0), { r: 'all', pr: 'all' }))).toEqual(['after']);
   });
 
-  it('that deletes is kept as well as one that adds', async () => {
+  it('is kept by a fallback if it is a delete, like a put', async () => {
     await write(owner(0), { w: 'all' }, 'before');
     const { context } = await read(owner(0));
     await crash(...owners);
@@ -144,14 +144,14 @@ describe('a sloppy write', () => {
 });
 
 describe('a strict write', () => {
-  it('takes no fallback', async () => {
+  it('uses no fallback', async () => {
     await crash(owner(1), owner(2));
     const error = await errorOf(write(owner(0), { sloppy: false }));
     expect(error).toMatchObject({ code: 'quorum-impossible', details: { outcome: 'not_applied' } });
     expect(fallbacks.flatMap(keptAt)).toEqual([]);
   });
 
-  it('that was acknowledged without an owner that is away leaves a hint at its coordinator (hint-for-slow-owner)', async () => {
+  it('leaves a hint at its coordinator for an unreachable owner (hint-for-slow-owner)', async () => {
     await crash(owner(2));
     expect(counted(await write(owner(0), { sloppy: false }))).toEqual([2, 0]);
     await cluster.pass(50);
@@ -161,7 +161,7 @@ describe('a strict write', () => {
     expect(valuesOf(await read(owner(2), { r: 1 }))).toEqual(['v']);
   });
 
-  it('leaves one for every owner that lacks it, also where a suspected one and its fallback both have it', async () => {
+  it('leaves a hint for every owner that lacks it, even if a suspected owner and its fallback both have it', async () => {
     const { context } = await write(owner(0), { w: 'all' });
     cluster.pause(owner(1));
     await cluster.pass(1100);
@@ -178,7 +178,7 @@ describe('a strict write', () => {
     expect(keptAt(owner(0))).toEqual([numberOf(owner(2))]);
   });
 
-  it('leaves a hint for an owner that is not known to be away, once its time is up', async () => {
+  it('leaves a hint after the timeout for an owner that is not known to be down', async () => {
     cluster.loses = (_, to, message) => to === owner(2) && requestMethod(message) === METHOD.replicate;
     await write(owner(0), { sloppy: false, timeoutMs: 300 });
     expect(keptAt(owner(0))).toEqual([]);
@@ -197,7 +197,7 @@ describe('a sloppy read', () => {
     expect(await errorOf(read(owner(0), { pr: 2 }))).toMatchObject({ code: 'quorum-impossible' });
   });
 
-  it('does not count a fallback without one: only owners can say that there is nothing', async () => {
+  it('does not count a fallback without a hint: only owners can report that a key is absent', async () => {
     await write(owner(0), { w: 'all' });
     await crash(owner(1), owner(2));
     const error = await errorOf(read(owner(0)));
@@ -206,7 +206,7 @@ describe('a sloppy read', () => {
     expect(counted(await read(owner(0), { r: 1 }))).toEqual([1, 0]);
   });
 
-  it('is answered by fallbacks alone when no owner can be reached', async () => {
+  it('is served by fallbacks alone when no owner can be reached', async () => {
     await crash(...owners);
     await write(fallback(0));
     for (const node of fallbacks) {
@@ -215,13 +215,13 @@ describe('a sloppy read', () => {
     }
   });
 
-  describe('that demands owners (pr), where one is away and one only seems so', () => {
+  describe('that requires owners (pr), while one is down and another is wrongly suspected', () => {
     beforeEach(async () => {
       await cluster.crash(owner(1));
       await suspectedWhileWritten(owner(2));
     });
 
-    it('asks these before fallbacks, which cannot take their place', async () => {
+    it('asks these owners before fallbacks, which cannot replace them', async () => {
       for (const r of [2, 3]) {
         const found = await read(owner(0), { r, pr: 2, explain: true });
         expect([valuesOf(found), counted(found)]).toEqual([['v'], [2, r - 2]]);
@@ -229,13 +229,13 @@ describe('a sloppy read', () => {
       }
     });
 
-    it('asks a fallback before the one that only seems to be away, where no more owners are demanded', async () => {
+    it('asks a fallback before the suspected owner if no more owners are required', async () => {
       const { explanation } = await read(owner(0), { pr: 1, explain: true });
       expect(explanation?.replicas.find(({ node }) => node === owner(2))?.askedMs).toBeUndefined();
     });
   });
 
-  it('that demands owners (pr) asks the one that only seems to be away as soon as another is lost', async () => {
+  it('that requires owners (pr) asks a wrongly suspected owner as soon as another one fails', async () => {
     await suspectedWhileWritten(owner(2));
     cluster.pause(owner(1));
     const found = api(owner(0)).keys.get(get(KEY, { pr: 2, explain: true }));
@@ -247,7 +247,7 @@ describe('a sloppy read', () => {
     expect(cluster.clock.monotonicMs() - startedMs).toBeLessThan(10);
   });
 
-  it('asks the fallback when an owner fails while it runs', async () => {
+  it('asks a fallback if an owner fails during the read', async () => {
     await crash(owner(2));
     await write(owner(0), { w: 'all' });
     cluster.pause(owner(1));
@@ -257,7 +257,7 @@ describe('a sloppy read', () => {
     expect(counted(await cluster.settle(found))).toEqual([1, 1]);
   });
 
-  describe('that finds at a fallback what the owners lack', () => {
+  describe('that finds a value at a fallback which the owners lack', () => {
     beforeEach(async () => {
       await crash(...owners);
       await write(fallback(0));
@@ -268,7 +268,7 @@ describe('a sloppy read', () => {
       await cluster.pass(1);
     });
 
-    it('repairs the owners, after the answer', async () => {
+    it('repairs the owners after it responds', async () => {
       const found = await read(owner(0), { r: 'all', explain: true });
       expect([valuesOf(found), counted(found)]).toEqual([['v'], [2, 1]]);
       expect(found.explanation).toMatchObject({ writtenBack: [], repaired: owners.slice(0, 2) });
@@ -276,7 +276,7 @@ describe('a sloppy read', () => {
       expect(valuesOf(await read(owner(1), { r: 1 }))).toEqual(['v']);
     });
 
-    it('brings it before the answer to as many owners as pr demands (monotonic-reads)', async () => {
+    it('writes the value to as many owners as pr requires before it responds (monotonic-reads)', async () => {
       const found = await read(owner(0), { r: 'all', pr: 2, explain: true });
       expect([valuesOf(found), counted(found)]).toEqual([['v'], [2, 1]]);
       expect(found.explanation?.writtenBack.map(({ node, durableMs }) => [node, durableMs !== undefined])).toEqual(
@@ -287,8 +287,8 @@ describe('a sloppy read', () => {
   });
 });
 
-describe('where all nodes are owners', () => {
-  it('nobody can stand in, and nothing changes', async () => {
+describe('if all nodes are owners', () => {
+  it('there are no fallbacks, so a sloppy quorum changes nothing', async () => {
     cluster = new InProcessCluster({ nodes: 3, n: 3 });
     await cluster.start();
     await cluster.crash('n3');

@@ -39,7 +39,7 @@ async function start(nodes = 4) {
   };
 }
 
-describe('an object that forwarded puts overwrite now and then', () => {
+describe('a key that forwarded puts occasionally overwrite', () => {
   it.each([
     { when: 'on nine nodes', nodes: 9, left: 1 },
     { when: 'if they have contexts', hasContext: true, left: 1 },

@@ -75,7 +75,7 @@ describe.each(Object.entries(ABSENCES))(
   },
 );
 
-describe('an owner that may be behind (current-key-first)', () => {
+describe('an owner that may be stale (current-key-first)', () => {
   it('does not revive a set with an operation that is forwarded to it', async () => {
     const started = await startCluster(5);
     const { cluster, stale, other, third, outsider, write, read } = started;
@@ -260,7 +260,7 @@ describe('an increment', () => {
     expect(methods.filter((method) => method === METHOD.store || method === METHOD.summary)).toEqual([METHOD.store]);
   });
 
-  it('that reads for its receipt returns a context that covers it, even if another one follows that read', async () => {
+  it('that looks up its receipt returns a context that covers it, even if another increment follows the lookup', async () => {
     const { cluster, stale, write, read } = await startCluster(3);
     const { keys } = cluster.node(stale).api;
     const keyed = keys.write(operation('counter', increment(5), { idempotencyKey: 'once' }));
@@ -319,7 +319,7 @@ describe('a removal (removals-keep-expiry)', () => {
       [operation('set', add('c'), { ttlMs: undefined }), operation('set', removal('c'), { ttlMs: undefined })],
     ],
     ['ttl=never', [operation('set', removal('c'), { ttlMs: Number.POSITIVE_INFINITY })]],
-  ])('does not bring back an expiry that %s has removed at an owner that never had it', async (_, requests) => {
+  ])('does not restore an expiry that %s has removed at an owner that never had it', async (_, requests) => {
     const { cluster, stale, other, write, read, withholdWrites } = await startCluster(3);
     await write(stale, operation('set', add('a'), { w: 'all', ttlMs: undefined }));
     withholdWrites();
@@ -341,7 +341,7 @@ describe('a removal (removals-keep-expiry)', () => {
     expect(await read()).toEqual(['["a"]']);
   });
 
-  it('keeps a removed expiry although it empties the set while the owner of another member is cut off', async () => {
+  it('keeps a removed expiry although it empties the set while the owner of another member is unreachable', async () => {
     const { cluster, stale, other, third, write, read } = await startCluster(3);
     for (const owner of [other, third]) cluster.cut(stale, owner);
     await write(stale, operation('set', add('a'), { ttlMs: 1000, w: 1 }));

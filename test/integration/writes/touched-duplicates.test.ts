@@ -7,7 +7,7 @@ const HOUR_MS = 3_600_000;
 const TTL_MS = 9000;
 
 describe.each(['siblings', 'lww'] as const)(
-  'with %s, a touch outlasts another copy of its put (latest-touch-wins)',
+  'with %s, a touch survives another copy of its put (latest-touch-wins)',
   (conflict) => {
     it.each([
       ['n1', 'n3', 2000],
@@ -31,7 +31,7 @@ describe.each(['siblings', 'lww'] as const)(
     it.each([
       { isDeleted: false, values: ['v'] },
       { isDeleted: true, values: [] },
-    ])('that a hedge has left, and shows $values if deleted is $isDeleted', async ({ isDeleted, values }) => {
+    ])('that a hedged request left, and returns $values if deleted is $isDeleted', async ({ isDeleted, values }) => {
       const { cluster, api, write, read } = await startWithBucket({ conflict }, { nodes: 4, partitions: 8 });
       // The copy of the first owner wins, since it has the highest dot.
       const key =

@@ -12,7 +12,7 @@ const expiriesOf = ({ siblings }: GetResult) => siblings.map(({ expiresMs }) => 
 const END_MS = Date.parse('2131-05-01T12:00:00Z');
 
 describe.each(['siblings', 'lww', 'refuse'] as const)('a touch (conflict: %s)', (conflict) => {
-  it('extends, removes and shortens the life of a value, through owners and other nodes', async () => {
+  it('extends, removes and shortens the ttl of a value, through owners and other nodes', async () => {
     const { cluster, write, read } = await startWithBucket({ conflict, ttl: '2s' }, { nodes: 4 });
     const content = { value: Buffer.from('v'), contentType: 'text/plain', meta: [['user', 'ann']] } as const;
     await write(put('k', '', { change: { kind: 'put', ...content } }));
@@ -31,7 +31,7 @@ describe.each(['siblings', 'lww', 'refuse'] as const)('a touch (conflict: %s)', 
     expect((await read('k')).siblings).toEqual([]);
   });
 
-  it('needs a value and a time', async () => {
+  it('requires an existing value and an expiry', async () => {
     const { write, records } = await startWithBucket({ conflict });
     expect(await errorOf(write(touch('k', 1000)))).toMatchObject(MISSING);
     expect(records('k')).toEqual([undefined, undefined, undefined]);
@@ -43,7 +43,7 @@ describe.each(['siblings', 'lww', 'refuse'] as const)('a touch (conflict: %s)', 
 });
 
 describe('a touch in an eventual bucket (latest-touch-wins)', () => {
-  it('changes all siblings, and neither their dots nor what an earlier context replaces', async () => {
+  it('changes all siblings, but not their dots or the values that an earlier context replaces', async () => {
     const { write, read } = await startWithBucket({});
     const { context } = await read('k');
     for (const value of ['a', 'b']) await write(put('k', value, { context, ttlMs: 5000 }));
@@ -77,7 +77,7 @@ describe('a touch in an eventual bucket (latest-touch-wins)', () => {
     expect(expiriesOf(await read('k', 'n3', { r: 1 }))).toEqual([END_MS]);
   });
 
-  it('reaches an owner that was down, also by a full comparison', async () => {
+  it('reaches an owner that was down, also through a full comparison', async () => {
     const { cluster, write, read } = await startWithBucket({});
     await write(put('k', 'v', { ttlMs: 60_000, w: 'all' }));
     await cluster.stop('n3');
@@ -91,7 +91,7 @@ describe('a touch in an eventual bucket (latest-touch-wins)', () => {
   });
 
   it.each(['a sync', 'a read', 'a full comparison'])(
-    'that finds the value gone at an owner, by %s, leaves the owners equal',
+    'that finds the value removed at an owner, by %s, leaves the owners identical',
     async (way) => {
       const { cluster, write, read, records } = await startWithBucket({});
       await cluster.pass(8000);
@@ -111,7 +111,7 @@ describe('a touch in an eventual bucket (latest-touch-wins)', () => {
     },
   );
 
-  it('that comes just in time keeps the value, although one owner misses it', async () => {
+  it('that arrives just before the expiry keeps the value, although one owner misses it', async () => {
     const { cluster, write, read } = await startWithBucket({});
     await write(put('first', 'v', { ttlMs: 500 }));
     await write(touch('first', 5000));
@@ -139,7 +139,7 @@ describe('a touch in an eventual bucket (latest-touch-wins)', () => {
     for (const node of cluster.ids) expect(valuesOf(await read('k', node, { r: 1 }))).toEqual(['v']);
   });
 
-  it('costs a bucket without touches no tombstones while a node is down', async () => {
+  it('adds no tombstones to a bucket without touches while a node is down', async () => {
     const { cluster, write, api } = await startWithBucket({});
     await write(put('k', 'v', { bucket: 'other' }));
     await write(touch('k', END_MS, { bucket: 'other' }));

@@ -75,7 +75,7 @@ describe('with no owner left', () => {
     expect(details.failed?.map(({ node }) => node).toSorted()).toEqual(owners.toSorted());
   });
 
-  it('a delete with a context removes what its client has seen', async () => {
+  it('a delete with a context removes the values that its client read', async () => {
     const { context } = await write(owner, put('k', 'old', { w: 'all' }));
     await crash(owners);
     await write(fallback, remove('k', { context }));
@@ -123,7 +123,7 @@ describe('with one owner left, a put with an Idempotency-Key (idempotent-retries
   });
 });
 
-it('a marked attempt that has waited in vain for a majority loses to what has replaced its retry', async () => {
+it('a marked attempt whose wait for a majority failed loses to the write that replaced its retry', async () => {
   const [, other = ''] = owners;
   const attempt = (ageMs: number) => put('k', 'first', { idempotencyKey: 'put', ageMs, w: 1, timeoutMs: 5000 });
   cluster.loses = (from, to) => from === owner || to === owner;

@@ -31,7 +31,7 @@ describe('the writes of a batch', () => {
     };
   });
 
-  it('take one message to each other owner for their reads, and one for their values', async () => {
+  it('need one message to each other owner for their reads, and one for their values', async () => {
     const requests = KEYS.map((key) => put(key, `of ${key}`, { w: 3 }));
     const results = await writeAll('n1', requests);
     expect(results.map(({ quorum }) => quorum.owners)).toEqual(KEYS.map(() => 3));
@@ -41,7 +41,7 @@ describe('the writes of a batch', () => {
       expect(valuesOf(await cluster.settle(api('n2').keys.get(get(key, { r: 1 }))))).toEqual([`of ${key}`]);
   });
 
-  it('end each by itself: some are refused, and the others are written', async () => {
+  it('succeed or fail independently', async () => {
     await cluster.crash('n3');
     await cluster.pass(1);
     const requests = [
@@ -55,7 +55,7 @@ describe('the writes of a batch', () => {
     for (const { quorum } of await cluster.settle(Promise.all(others))) expect(quorum.owners).toBe(2);
   });
 
-  it('bring owners of a large set only what is new, in one message each', async () => {
+  it('send only the changes of a large set to its owners, in one message each', async () => {
     const members = Array.from({ length: 300 }, (_, i) => `member ${i}`);
     const toSet = (...added: readonly string[]): WriteRequest => ({
       ...put('set', '', { w: 3, idempotencyKey: added[0] }),
@@ -67,7 +67,7 @@ describe('the writes of a batch', () => {
     expect(sent.filter((line) => line.includes('replicate'))).toHaveLength(2);
   });
 
-  it('go to another owner together when the first one refuses them', async () => {
+  it('move to another owner together if the first one rejects them', async () => {
     cluster.disk('n2').isFull = true;
     const results = await writeAll(
       'n1',

@@ -57,7 +57,7 @@ describe('a write with r=1 (read-before-write)', () => {
     expect(cluster.clock.monotonicMs() - beforeMs, 'virtual time, below any hedge delay').toBeLessThan(10);
   });
 
-  it('erases only what it has read', async () => {
+  it('erases only the values that it read', async () => {
     await write(second, put('k', 'seen', { w: 'all' }));
     await writeBehindFirst(put('k', 'unseen'));
     await write(first, put('k', 'new', { r: 1 }));
@@ -72,7 +72,7 @@ describe('a write with r=1 (read-before-write)', () => {
     expect(await read()).toEqual(['["b"]']);
   });
 
-  it('keeps puts that race as siblings', async () => {
+  it('keeps concurrent puts as siblings', async () => {
     await cluster.settle(
       Promise.all([first, second].map((id) => cluster.node(id).api.keys.write(put('k', id, { r: 1 })))),
     );
@@ -84,7 +84,7 @@ describe('a write with r=1 (read-before-write)', () => {
     { w: 1, down: 0 },
     { w: 2, down: 0 },
     { w: 2, down: 1 },
-  ])('reads a majority instead of exceeding the limit of siblings: %j', async ({ w, down }) => {
+  ])('reads a majority instead of exceeding the sibling limit: %j', async ({ w, down }) => {
     await configure({ writeR: 1 });
     if (down > 0) await cluster.crash(third);
     const { keys } = cluster.node(outsider).api;
@@ -170,7 +170,7 @@ describe('the default r of writes', () => {
   });
 });
 
-describe('an r below a majority is refused', () => {
+describe('an r below a majority is rejected', () => {
   it.each([
     ['with an Idempotency-Key', {}, { idempotencyKey: 'a' }, 'Idempotency-Key'],
     ['in a linearizable bucket', { conflict: 'refuse' }, {}, 'linearizable'],
