@@ -65,9 +65,9 @@ export function QuorumsPage({ n = 3 }: { readonly n?: number | undefined }): VNo
           </button>
         </div>
         <p class="soft">
-          A write keeps the key’s value. If the key does not exist, it stores the current time. An overwrite sends no
-          context: it first reads r replicas, and replaces what they have, even a value that another client has just
-          written.
+          “Write” and “Overwrite” read the key’s current value and store it again. If the key does not exist, they store
+          the current time as its value. An overwrite sends no context: it first reads r replicas, and replaces what
+          they have, even a value that another client has just written.
         </p>
         <Outcome error={error} />
         {explanation !== undefined && <Timeline explanation={explanation} />}
