@@ -9,13 +9,14 @@ import { addMembershipCommands } from './admin/membership-commands.ts';
 import { addQuorums } from './admin/quorums-command.ts';
 import { addStatus } from './admin/status-command.ts';
 import { addClose, addToken } from './admin/token-command.ts';
-import { addBackup } from './backup/backup-commands.ts';
 import type { RecoverOptions } from './backup/recover-command.ts';
+import type { RestoreOptions } from './backup/restore-command.ts';
 import { addCatchUp } from './catch-up-command.ts';
 import { addClusterCommands, addDataCommands } from './data/client-commands.ts';
 import { addCrdtCommands } from './data/crdt-commands.ts';
 import { EXIT, type ExitWith } from './exit-codes.ts';
 import { count } from './option-values.ts';
+import { remote, type UrlOptions } from './remote-command.ts';
 import type { InitOptions } from './start/init-command.ts';
 import type { RunNode } from './start/node-process.ts';
 import type { StartOptions } from './start/start-command.ts';
@@ -148,6 +149,30 @@ function addCa(program: Command, exitWith: ExitWith): void {
     .option('--config <file>', 'the cluster file; default: cluster.yaml here')
     .action(
       exitWith(async (options: { readonly config?: string }) => (await import('./admin/ca-command.ts')).ca(options)),
+    );
+}
+
+/** Storage code is loaded only when one of these commands runs. */
+function addBackup(program: Command, exitWith: ExitWith): void {
+  remote(program, 'backup', 'copy the data of a running node to a new folder here')
+    .argument('<folder>', 'the target folder, which must be new or empty')
+    .action(
+      exitWith(async (folder: string, options: UrlOptions) =>
+        (await import('./backup/backup-command.ts')).backup(folder, options),
+      ),
+    );
+  program
+    .command('restore')
+    .description('create data folders from backups: for one node of a running cluster, or for all nodes of a new one')
+    .argument('<backup...>', 'folders that `quorate backup` created')
+    .option('--data <folder>', 'restore one node, into this data folder')
+    .option('--new-cluster <folder>', 'restore a whole cluster, with the data folders of all nodes in this folder')
+    .option('--partitions <count>', 'with --new-cluster: give it more partitions than it had', count)
+    .option('--without-tokens', 'with --new-cluster: remove all tokens, including any revoked since the backup')
+    .action(
+      exitWith(async (backups: readonly string[], options: RestoreOptions) =>
+        (await import('./backup/restore-command.ts')).restore(backups, options),
+      ),
     );
 }
 

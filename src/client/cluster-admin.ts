@@ -13,15 +13,14 @@ import type {
 } from '../admin/api.ts';
 import type { HealthView } from '../admin/health/health.ts';
 import type { NodesView } from '../admin/node-states.ts';
-import type { QuorumAim, QuorumsView } from '../admin/quorums-view.ts';
+import { AIM_FIELDS, type QuorumAim, type QuorumsView } from '../admin/quorums-view.ts';
 import type { RequestsView } from '../admin/request-history.ts';
 import type { StagedChange } from '../core/cluster/cluster-state.ts';
 import type { NodeId } from '../core/ids.ts';
-import type { ApplyOptions, SignalOption } from './call-options.ts';
+import { type ApplyOptions, rejectUnknown, type SignalOption } from './call-options.ts';
 import type { ClientCalls } from './client-calls.ts';
 import { definedFields } from './defined-fields.ts';
 import { documentOf } from './requests/response.ts';
-import { aimQuery } from './routing/aim-query.ts';
 
 /** A change of membership or ownership. */
 export type ClusterChange = Plain<StagedChange>;
@@ -180,4 +179,17 @@ export abstract class ClusterAdmin {
   async transfers(options: SignalOption = {}): Promise<TransfersView> {
     return this.calls.view<TransfersView>('/v1/cluster/transfers', options, ['transfers']);
   }
+}
+
+/** The query of `GET /v1/cluster/quorums`. Errors: `bad-parameter` for an unknown field. The server checks values. */
+export function aimQuery(aim: QuorumAim): Readonly<Record<string, string | undefined>> {
+  const parts = Object.entries(AIM_FIELDS);
+  const fields = parts.map(([, { field }]) => field);
+  rejectUnknown(aim, fields, []);
+  return Object.fromEntries(
+    parts.map(([name, { field }]) => {
+      const value = aim[field];
+      return [name, value === undefined ? undefined : `${value}${field.endsWith('Ms') ? 'ms' : ''}`];
+    }),
+  );
 }

@@ -7,7 +7,6 @@ import type { z } from 'zod';
 import { canonicalHost } from '../core/cluster/member-location.ts';
 import { type NodeId, nodeId } from '../core/ids.ts';
 import { isWithin } from '../core/quorum/quorum-spec.ts';
-import { BAD_PORTS } from '../core/text/bad-ports.ts';
 import { CONFIG_SCHEMA, LIMITS_SCHEMA, NODE_SCHEMA, NODES_MAX, REPLICATION_SCHEMA } from './cluster-config.ts';
 import { literalTildeProblem } from './legacy-tilde.ts';
 import { expandProcesses } from './processes.ts';
@@ -254,3 +253,11 @@ function unexpanded(data: string, folder: string): string | undefined {
 export function dataFolder(data: string, folder: string): string {
   return data.startsWith('~/') ? join(homedir(), data.slice(2)) : resolve(folder, data);
 }
+
+/** Ports on which a node cannot serve HTTP: `fetch` and browsers block them (WHATWG Fetch, "port blocking"). */
+export const BAD_PORTS: ReadonlySet<number> = new Set([
+  1, 7, 9, 11, 13, 15, 17, 19, 20, 21, 22, 23, 25, 37, 42, 43, 53, 69, 77, 79, 87, 95, 101, 102, 103, 104, 109, 110,
+  111, 113, 115, 117, 119, 123, 135, 137, 139, 143, 161, 179, 389, 427, 465, 512, 513, 514, 515, 526, 530, 531, 532,
+  540, 548, 554, 556, 563, 587, 601, 636, 989, 990, 993, 995, 1719, 1720, 1723, 2049, 3659, 4045, 4190, 5060, 5061,
+  6000, 6566, 6665, 6666, 6667, 6668, 6669, 6679, 6697, 10080,
+]);

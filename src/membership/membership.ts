@@ -1,12 +1,11 @@
 import { FatalError } from '../contracts/errors.ts';
 import type { Logger, PeerRejection } from '../contracts/ports.ts';
 import type { ClusterState, Member } from '../core/cluster/cluster-state.ts';
-import type { Epoch, NodeId, Partition } from '../core/ids.ts';
+import { type Epoch, type NodeId, type Partition, partition } from '../core/ids.ts';
 import type { Calls } from '../rpc/calls.ts';
 import { LATEST_FORMAT_FROM, RELEASE_MIN } from '../rpc/protocol.ts';
 import { CompactionTurns } from './compaction-turns.ts';
-import { isCutOff } from './failure-detection/cut-off.ts';
-import { type Condition, FailureDetector } from './failure-detection/failure-detector.ts';
+import { type Condition, FailureDetector, HEARTBEAT_MS } from './failure-detection/failure-detector.ts';
 import { HEARTBEAT, Heartbeats, PauseDetector } from './failure-detection/heartbeats.ts';
 import { PeerClocks, SKEW_MS_MAX } from './failure-detection/peer-clocks.ts';
 import { Vitals } from './failure-detection/vitals.ts';
@@ -429,4 +428,25 @@ export class Membership {
     logger.warn({}, 'no metadata leader: reads are answered from this data folder, which may be outdated');
     this.servingState.readProvisionally();
   }
+}
+
+/**
+ * Whether clients of linearizable buckets must be sent elsewhere: this node reaches a majority of the owners for no
+ * partition, or it is in a minority of the members that has one for less than half of the partitions. To require all
+ * partitions would turn the loss of a few into the loss of every node.
+ */
+function isCutOff(view: MembershipView, self: NodeId, detector: FailureDetector, nowMs: number): boolean {
+  const members = view.state.members.filter(({ state }) => state !== 'down');
+  const silent = members.filter(({ id }) => id !== self && !detector.isUp(id, nowMs));
+  if (silent.length === 0) return false;
+  // Peers that are lost together become suspect up to a heartbeat apart. In between, this node would think that it
+  // still has a majority, and announce itself as the Redis master in place of the first one. So a peer counts only if
+  // it was heard well after the others fell silent.
+  const heardMs = ({ id }: Member): number => detector.heardMs(id) ?? Number.NEGATIVE_INFINITY;
+  const sinceMs = Math.max(...silent.map(heardMs)) + 1.5 * HEARTBEAT_MS;
+  const reachesMost = (nodes: readonly Member[]): boolean =>
+    nodes.filter((node) => node.id === self || heardMs(node) > sinceMs).length > nodes.length / 2;
+  const { ownership } = view.state;
+  const served = ownership.filter((_, index) => reachesMost(view.servingOwnersOf(partition(index)))).length;
+  return served === 0 || (served < ownership.length / 2 && !reachesMost(members));
 }

@@ -1,9 +1,12 @@
+import type { NodeConfig } from '../config/cluster-config.ts';
 import { type ErrorCode, messageOf, StoreError } from '../contracts/errors.ts';
 import { sleep } from '../contracts/ports.ts';
 import { type Timestamp, timestampAt } from '../core/causality/timestamp.ts';
 import type { AccessChange } from '../core/cluster/access.ts';
+import { isSameAnnouncement } from '../core/cluster/announcement.ts';
 import type { BucketProperties, ConversionStage } from '../core/cluster/bucket-properties.ts';
 import type {
+  Announcement,
   ClusterSettings,
   ClusterState,
   Origin,
@@ -17,7 +20,6 @@ import { type PeerClocks, SKEW_MS_MAX } from './failure-detection/peer-clocks.ts
 import type { PropertySync } from './property-sync.ts';
 import type { MembershipOptions } from './raft-group/group-membership.ts';
 import type { MetadataGroup } from './raft-group/metadata-group.ts';
-import { dueReport } from './self-report.ts';
 import { NO_INCARNATION } from './serving-state.ts';
 
 /** The timeout of proposals that background work makes, and repeats after a failure. */
@@ -179,4 +181,25 @@ export class Proposals {
     const code = result.reason === 'invalid' ? invalid : 'conflict';
     throw new StoreError(code, result.detail, { retryable: false });
   }
+}
+
+/**
+ * The next command that the node must propose, if any. `hasSharedPort`: a supervisor listens on the port of the node's
+ * group, which it does not if the process was started alone.
+ */
+function dueReport(
+  state: ClusterState,
+  { id, machine, announce, group }: NodeConfig,
+  hasSharedPort: boolean,
+): ((origin: Origin) => Command) | undefined {
+  const member = state.members.find((one) => one.id === id);
+  if (member === undefined) return undefined;
+  if (member.machine !== machine)
+    return (origin) => ({ kind: 'locate', origin, ...(machine !== undefined && { machine }) });
+  const announcement: Announcement = {
+    ...(announce && { announced: { host: announce.host, http: announce.port } }),
+    ...(group && hasSharedPort && { sharedPort: group.http }),
+  };
+  if (isSameAnnouncement(member, announcement)) return undefined;
+  return (origin) => ({ kind: 'announce', origin, announcement });
 }

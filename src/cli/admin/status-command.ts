@@ -14,7 +14,6 @@ import { durationMs } from '../option-values.ts';
 import { progressLines } from '../progress.ts';
 import { clientOf, nextCommand, remote, show, type UrlOptions } from '../remote-command.ts';
 import { LiveLines, print, say, table } from '../terminal.ts';
-import { largePartitionLines } from './large-partition-lines.ts';
 import { memberTable } from './member-table.ts';
 import { releaseLines, secretLines } from './node-differences.ts';
 import { describeChange } from './plan-text.ts';
@@ -215,3 +214,17 @@ export async function checkHealth(client: QuorateClient, json: true | undefined)
 }
 
 const SILENT: ReadonlySet<string> = new Set(['unreachable', 'no-answer']);
+
+/** One warning for each partition that any of its owners has reported, the largest first. */
+export function largePartitionLines(states: NodesView['nodes']): readonly string[] {
+  return states
+    .flatMap((state) => ('largePartition' in state && state.largePartition) || [])
+    .sort((a, b) => b.bytes - a.bytes)
+    .filter((one, index, all) => all.findIndex(({ partition }) => partition === one.partition) === index)
+    .flatMap(({ partition, owners, bytes, typicalBytes, bucket }) => [
+      `warning: partition ${partition} on ${owners.join(', ')} has ${readableSize(bytes)}, ` +
+        `a typical one ${readableSize(typicalBytes)}`,
+      `  More nodes do not spread one partition key. Find it with GET /v1/kv/${bucket}?partition=${partition}, ` +
+        'and split it, for example by month',
+    ]);
+}

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { type Candidate, chooseProcess } from './connection-choice.ts';
+import { type Candidate, chooseProcess } from './shared-listener.ts';
 
 const process = (more: Partial<Candidate> = {}): Candidate => ({
   isReady: true,

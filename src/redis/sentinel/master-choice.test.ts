@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { nodeId } from '../../core/ids.ts';
-import { MasterChoice, SETTLE_MS } from './master-choice.ts';
+import { MasterChoice, SETTLE_MS } from './sentinel.ts';
 
 /** Nodes 1, 2, ... with these incarnations. A negative one is of a node that is not ready. */
 const nodes = (...incarnations: readonly number[]) =>

@@ -9,7 +9,6 @@ import { addressing, byAddress, nameOf, nodesFor, requireReady } from '../discov
 import { Pairs, type Reply } from '../protocol/reply.ts';
 import type { Subscriber } from '../pubsub/subscriber.ts';
 import { failoverEvents } from './events.ts';
-import { MasterChoice } from './master-choice.ts';
 
 export interface Listener {
   readonly session: Session;
@@ -116,5 +115,29 @@ export class Sentinel {
   private entry(node: ClientNode, { name, ...more }: { readonly name: string; readonly flags: string }): Pairs {
     const entry = { name, ip: node.host, port: String(node.http), runid: nameOf(this.service, node), ...more };
     return new Pairs(Object.entries(entry).flat());
+  }
+}
+
+/** How long a better node must have been ready before it replaces a master that is still ready. */
+export const SETTLE_MS = 10_000;
+
+/**
+ * Chooses the node that Sentinel clients use: the ready one that has run longest. All nodes have the same record of
+ * starts, so they agree without a message, and a node that restarts does not take the role back. Every node serves all
+ * keys, so a disagreement is harmless.
+ */
+export class MasterChoice {
+  private master: ClientNode | undefined;
+  private challenger: { readonly number: number; readonly sinceMs: number } | undefined;
+
+  /** Returns the master, given the present state of the nodes. Undefined if none is ready. */
+  update(nodes: readonly ClientNode[], nowMs: number): ClientNode | undefined {
+    const ready = nodes.filter(({ isReady }) => isReady);
+    const [best] = ready.sort((one, other) => one.incarnation - other.incarnation);
+    if (best === undefined) return undefined;
+    if (this.challenger?.number !== best.number) this.challenger = { number: best.number, sinceMs: nowMs };
+    const isSettled = nowMs - this.challenger.sinceMs >= SETTLE_MS;
+    this.master = isSettled ? best : (ready.find(({ number }) => number === this.master?.number) ?? best);
+    return this.master;
   }
 }

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { largePartitionLines } from '../../../src/cli/admin/large-partition-lines.ts';
+import { largePartitionLines } from '../../../src/cli/admin/status-command.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { put } from '../../support/requests.ts';
 

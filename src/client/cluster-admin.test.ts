@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { aimQuery } from './aim-query.ts';
+import { aimQuery } from './cluster-admin.ts';
 
 it('writes an aim as the server reads it', () => {
   expect(aimQuery({ stale: 0.001, afterMs: 10, readsMs: 0.5 })).toEqual({

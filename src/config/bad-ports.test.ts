@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { BAD_PORTS } from './bad-ports.ts';
+import { BAD_PORTS } from './config-checks.ts';
 
 /** Whether this Node's fetch refuses the port. It does so before it looks up the name, which does not exist. */
 async function isRejected(port: number): Promise<boolean> {
