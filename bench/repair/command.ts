@@ -2,7 +2,7 @@ import { option, partOf, positive, several } from '../command/options.ts';
 import { USUAL_PER_S } from '../command/runner.ts';
 import { jsonOption, scenario } from '../command/scenario.ts';
 import { formatTable } from '../report/table.ts';
-import { count, digits, NOT_MEASURED, times } from '../report/units.ts';
+import { count, digits, NOT_MEASURED, rangeText, times } from '../report/units.ts';
 import { median } from '../statistics.ts';
 import { type P99, p99Cells } from './foreground.ts';
 import { type Findings, measureRepair, PARTS, type RepairOptions } from './measure-repair.ts';
@@ -45,7 +45,7 @@ function formatFindings({ atRest, returns, deletion }: Findings): string {
   return [...tables, ...(returns.length === 0 ? [] : [formatReturns(returns)])].join('\n');
 }
 
-function formatReturns(returns: readonly Return[]): string {
+export function formatReturns(returns: readonly Return[]): string {
   // The middle window: a moment in which the machine had other work must not count as calm.
   const middle = (of: P99): number => median(returns.map((one) => one.calm[of]));
   const calm = { putP99Ms: middle('putP99Ms'), getP99Ms: middle('getP99Ms') };
@@ -66,7 +66,8 @@ function formatReturns(returns: readonly Return[]): string {
   // Where these differ much, the machine had other work, and the ratios say little.
   const rangeOf = (of: P99): string => {
     const all = returns.map((one) => one.calm[of]);
-    return `${digits(Math.min(...all))} to ${digits(Math.max(...all))}`;
+    // Two digits, like the row of calm.
+    return rangeText(all, []);
   };
   return `A node comes back: what clients feel until it is repaired, and what moves
 PUT, GET: p99 in ms under the same load each time, and against calm; healed: s until nothing differed, with that load and without;

@@ -17,7 +17,7 @@ describe('the table of results', () => {
 
   it('has one rate for each request, even if other parts measured it again', () => {
     const rows = section.split('\n').filter((line) => line.startsWith('| quorate | PUT w=2 |'));
-    expect(rows).toEqual([expect.stringContaining('| 9,820 | 9,100–10,400 |')]);
+    expect(rows).toEqual([expect.stringContaining('| 9,820 | 9,130–10,400 |')]);
   });
 
   it('escapes text from other stores and from files', () => {

@@ -124,7 +124,14 @@ const RATE = medianColumn('ops/s', (one) => one.operationsPerS);
 /** What was found. */
 export const FIGURES = {
   rate: { ...RATE, cell: (one) => `${marksOf(one)}${RATE.cell(one)}` },
-  spread: { title: 'min–max', cell: ({ spread }) => rangeText([spread.minPerS, spread.maxPerS]) },
+  spread: {
+    title: 'min–max',
+    cell: ({ spread, repetitions }) =>
+      rangeText(
+        [spread.minPerS, spread.maxPerS],
+        repetitions.map((one) => one.operationsPerS),
+      ),
+  },
   p50: medianColumn('p50 ms', (one) => one.p50Ms),
   p90: medianColumn('p90 ms', (one) => one.p90Ms),
   p99: medianColumn('p99 ms', (one) => one.p99Ms),

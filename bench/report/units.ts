@@ -32,9 +32,12 @@ export function supported(value: number, samples: readonly number[] = [], round 
   return last < 0 ? rounded.toFixed(-last) : count(rounded);
 }
 
-/** Rounds outwards, so that the range holds every sample: 1,700–3,400. */
-export const rangeText = (samples: readonly number[]): string =>
-  `${supported(Math.min(...samples), samples, Math.floor)}–${supported(Math.max(...samples), samples, Math.ceil)}`;
+/**
+ * Rounds outwards, so that the range holds every sample: 1,700–3,400. `basis` must be the samples with which
+ * {@link supported} has rounded the figure beside it: with fewer digits than its range, a figure can lie outside it.
+ */
+export const rangeText = (samples: readonly number[], basis = samples): string =>
+  `${supported(Math.min(...samples), basis, Math.floor)}–${supported(Math.max(...samples), basis, Math.ceil)}`;
 
 /** 1.12× (1.05–1.19) */
 export function ratioText(ratio: Ratio | undefined): string {
