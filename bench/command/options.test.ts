@@ -130,3 +130,15 @@ describe('the options of the benchmark', () => {
     expect(error.message).toContain(message);
   });
 });
+
+it('explains "closed loop" and "sessions" in its help', () => {
+  let help = '';
+  benchCommand(async () => {})
+    .configureOutput({
+      writeOut: (text) => {
+        help += text;
+      },
+    })
+    .outputHelp();
+  expect(help).toMatch(/Closed loop: each connection.*Sessions: the benchmark.*Options:/s);
+});

@@ -3,6 +3,7 @@ import type { Durability } from '../../src/contracts/ports.ts';
 import { isByZone, majorityOf, parseLevel } from '../../src/core/quorum/quorum-spec.ts';
 import { type Mix, YCSB } from '../load/operations.ts';
 import { type Distribution, GENERATORS, type GeneratorName } from '../report/bench-report.ts';
+import { termLines } from '../report/method.ts';
 import { httpAddress, type Peer, parsePeer } from '../stores/peer.ts';
 import { canScan } from '../stores/store.ts';
 import { TIMELINE_VALUES } from '../stores/timeline.ts';
@@ -127,7 +128,9 @@ export function benchCommand(run: (options: BenchOptions) => Promise<void>): Com
     new Option('--conflict <kind>', 'of a bucket to create').choices(['siblings', 'lww', 'linearizable', 'refuse']),
   ];
   const command = new Command('quorate bench')
-    .description('measure a cluster: one that is started for it on this machine, or one that is there')
+    .description(
+      `measure a cluster: one that is started for it on this machine, or one that is there\n\n${termLines('closed loop, sessions').trim()}`,
+    )
     .addOption(
       new Option('--url <url>', 'drive this cluster instead of starting one; again for its other nodes')
         .argParser(several(url))

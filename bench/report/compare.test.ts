@@ -91,3 +91,8 @@ describe('the command', () => {
     }
   });
 });
+
+it('explains "closed loop" if a column has it', () => {
+  const mixed = report(aSeries(), aSeries({ loop: { kind: 'open', ratePerS: 100 } }));
+  expect(formatComparison(compareReports(mixed, mixed))).toContain('Closed loop: each connection');
+});

@@ -1,4 +1,5 @@
 import type { BenchReport, Series } from './bench-report.ts';
+import { termLines } from './method.ts';
 import { readReport } from './report-file.ts';
 import { FIGURES, failedOf, settingColumns, tableOf } from './series.ts';
 import { formatTable, printable } from './table.ts';
@@ -65,6 +66,7 @@ export function formatComparison({ both, onlyBefore, onlyAfter }: Comparison): s
     series.map((one) => `${printable(`only ${where}: ${one.section}, ${one.target}, ${one.workload}`)}\n`);
   return [
     formatTable({ rows: [[...head, ...titles], ...figures], words }),
+    termLines(settings.join()),
     `apart: all repetitions of one are above all of the other; not said of fewer than ${APART_REPETITIONS_MIN} each\n`,
     warningLines(both.flatMap(({ before, after }) => [before, after]).map((one) => ({ ...one, ratios: [] }))),
     onlyBefore.some((one) => onlyAfter.map(settingOf).includes(settingOf(one)))

@@ -41,6 +41,17 @@ export function runText({ series, warmupS, warmupRequests }: BenchReport): strin
   return `Each measurement was made ${times}, for ${range(seconds, duration, duration)}, ${warmup}.`;
 }
 
+const TERMS = {
+  'closed loop': 'Closed loop: each connection waits for a response before its next request.',
+  sessions: 'Sessions: the benchmark’s own clients, used instead of the tool autocannon.',
+};
+
+/** Explains the terms that `text` uses, in one line each. */
+export const termLines = (text: string): string =>
+  Object.entries(TERMS)
+    .map(([term, meaning]) => (text.includes(term) ? `${meaning}\n` : ''))
+    .join('');
+
 /** Explains the marks of these series. */
 export function warningsOn(series: readonly Series[]): readonly string[] {
   const worst = percent(Math.max(0, ...series.map(({ deviation = 0 }) => deviation)));

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { type BenchReport, SECTION_NAMES, SECTIONS, type Section, type Series } from './bench-report.ts';
-import { machineText, notesOn, ratioLines, runText } from './method.ts';
+import { machineText, notesOn, ratioLines, runText, termLines } from './method.ts';
 import { html, type Markup, type Part, SLOTS, STYLE } from './page-parts.ts';
 import { memoryPlot, type Plot, percentilePlot, plotScript, plotStyle, sweepPlots, timelinePlots } from './plots.ts';
 import {
@@ -50,6 +50,7 @@ export function htmlReport(report: BenchReport): string {
   const failed = series.reduce((sum, one) => sum + failedOf(one), 0);
   const errors = failed === 0 ? 'no request failed' : `${plural(failed, 'request')} failed`;
   const invalid = invalidity(series.map(tallyOf));
+  const terms = termLines(series.map((one) => sharedSettings([one])).join());
   const script = plotScript();
   const body = html`<main>
 <header>
@@ -59,6 +60,7 @@ export function htmlReport(report: BenchReport): string {
 ${failure === undefined ? undefined : html`<p><strong>It ended early: ${failure}.</strong></p>`}
 ${invalid === undefined ? undefined : html`<p><strong>${capital(invalid)}.</strong></p>`}
 <p><code>${command}</code>, version ${version}</p>
+${terms === '' ? undefined : html`<p>${terms}</p>`}
 </header>
 <nav>${chapters.map(({ id, title }) => html`<a href="#${id}">${title}</a>`)}</nav>
 ${chapters.map(({ id, title, lead, body }) => html`<section id="${id}"><h2>${title}</h2><p class="lead">${lead}</p>${body}</section>\n`)}

@@ -135,3 +135,12 @@ it('says which generator sent each row', () => {
   expect(formatSummary(report)).toMatch(/Sent by autocannon, except .*\n {2}quorate: ring-aware\n/);
   expect(formatSummary(aReport({ series: [own] }))).toContain('sent by the built-in sessions');
 });
+
+it.each([formatReport, formatSummary, htmlReport])(
+  'explains "closed loop" and "sessions" once, if it uses them',
+  (format) => {
+    for (const term of [/Closed loop: each connection/g, /Sessions: the benchmark/g])
+      expect(format(aFullReport()).match(term)).toHaveLength(1);
+    expect(format(aReport({ series: [aRate(1, { generator: 'autocannon' })] }))).not.toMatch(/sessions/i);
+  },
+);

@@ -1,5 +1,5 @@
 import { type BenchReport, SECTIONS, type Section, type Series } from './bench-report.ts';
-import { machineText, memoryNote, ratioLines, warningsOn } from './method.ts';
+import { machineText, memoryNote, ratioLines, termLines, warningsOn } from './method.ts';
 import {
   COSTS_TITLE,
   costTable,
@@ -24,9 +24,11 @@ export function formatReport(report: BenchReport): string {
     const found = inSection(report, section);
     return `${SECTIONS[section].title}\n${sharedSettings(found)}\n${formatTable(seriesTable(found))}${warningLines(found)}`;
   });
+  const terms = termLines(sections.join());
   return [
     `\n${printable(command)}, version ${printable(version)}\n${printable(machineText(machine))}\ntook ${duration(tookS)}${end}\n`,
     formatTable({ rows: [['target', 'store', 'durability', 'nodes'], ...stores], words: 3 }),
+    ...(terms === '' ? [] : [terms]),
     ...sections,
     ...(costs === undefined ? [] : [`${COSTS_TITLE}\n${formatTable(costTable(costs))}`]),
   ].join('\n');
@@ -36,9 +38,11 @@ export function formatReport(report: BenchReport): string {
 export function formatSummary({ series, machine, tookS }: BenchReport): string {
   const { rate, p50, p99, errors } = FIGURES;
   const settings = settingColumns(series).filter((column) => column !== GENERATOR);
+  const setup = sharedSettings(series);
+  const table = formatTable(tableOf([...settings, rate, p50, p99, errors], series)) + generatorLine(series);
   return [
-    `${sharedSettings(series)}\n`,
-    formatTable(tableOf([...settings, rate, p50, p99, errors], series)) + generatorLine(series) + warningLines(series),
+    `${setup}\n${termLines(setup + table)}`,
+    table + warningLines(series),
     `${printable(machineText(machine))}\ntook ${duration(tookS)}\n`,
   ].join('\n');
 }
