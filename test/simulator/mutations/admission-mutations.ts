@@ -50,7 +50,7 @@ export const ADMISSION_MUTATIONS: readonly Mutation[] = [
   {
     name: 'bulk work gives way in full to a trickle',
     file: 'serving/admission/contention.js',
-    find: 'Math.min(1, (this.cancelled / FULL_COST) ** 3)',
+    find: '(this.cancelled / FULL_COST) ** 3',
     replace: 'Number(this.cancelled > 0.1)',
     ...FAIR,
   },
