@@ -31,7 +31,7 @@ const TOO_FEW_RUNS = `a p99 needs at least ${RUNS_MIN} runs`;
 export interface DocsOptions {
   /** The top folder of the repository. */
   readonly root: string;
-  /** The report of the part `main`. The others are beside it, and named after their sections. */
+  /** The report of the part `main`, if the page has a section for it. The others are beside it, and named after their sections. */
   readonly results: string;
   /** The folder with the reports of `bad-node`. */
   readonly badNode: string;
@@ -63,10 +63,12 @@ export async function updateDocs(options: DocsOptions, say: (text: string) => vo
   };
   const linkTo = (path: string): string => relative(inside, path).replaceAll('\\', '/');
   await update(join(inside, 'evidence.md'), runs, longRunsTable(readLongRuns(runs), releaseOfClone()));
-  const report = await publishable(results, 'main');
-  // etcd has a section of its own.
-  const series = report.series.filter(({ target }) => !target.startsWith('etcd'));
-  await update(figures, results, resultsSection({ ...report, series }, linkTo(results)));
+  if ((await readFile(figures, 'utf8')).includes(markersOf('bench')[0])) {
+    const report = await publishable(results, 'main');
+    // etcd has a section of its own.
+    const series = report.series.filter(({ target }) => !target.startsWith('etcd'));
+    await update(figures, results, resultsSection({ ...report, series }, linkTo(results)));
+  }
   const etcd = join(dirname(results), 'etcd.json');
   if (existsSync(etcd)) {
     const found = parseAs(etcdReport, await readFile(etcd, 'utf8'), etcd);

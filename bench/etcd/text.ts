@@ -57,15 +57,25 @@ const mainRows = (report: EtcdReport): readonly Row[] => [
   { title: 'p99 in ms beside a greedy client', cells: greedyCells(report, 'modest') },
 ];
 
+function ratioIn({ cells, ratio }: Row): Ratio | undefined {
+  const [own = [], other = []] = cells.map(({ rounds }) => rounds);
+  return ratio ?? ratioOf(own, other);
+}
+
+/** An interval around 1 that is wider than this factor shows neither a difference, nor that there is none. */
+const INTERVAL_MAX = 2;
+
+function showsSomething(row: Row): boolean {
+  const ratio = ratioIn(row);
+  return ratio !== undefined && (ratio.low > 1 || ratio.high < 1 || ratio.high <= INTERVAL_MAX * ratio.low);
+}
+
 function tableOf(all: readonly Row[], hasRanges: boolean): Table {
   const text = ({ rounds, failedShare }: Cell): string => {
     const failed = failedShare > 0 ? `; ${smallPercent(failedShare)} fail` : '';
     return `${supported(median(rounds), rounds)}${hasRanges ? ` (${rangeText(rounds)})` : ''}${failed}`;
   };
-  const rows = all.map(({ title, cells, ratio }) => {
-    const [own = [], other = []] = cells.map(({ rounds }) => rounds);
-    return [title, ...cells.map(text), ratioText(ratio ?? ratioOf(own, other))];
-  });
+  const rows = all.map((row) => [row.title, ...row.cells.map(text), ratioText(ratioIn(row))]);
   return { rows: [['', 'Quorate', 'etcd', 'Quorate ÷ etcd (95 % interval)'], ...rows] };
 }
 
@@ -76,7 +86,7 @@ export function etcdHeadline(report: EtcdReport): string {
   const { machine } = report;
   return [
     `Three nodes of each store share ${plural(machine.cores, 'core')} with their clients, and use majorities:`,
-    markdownTable(summaryTable(report)),
+    markdownTable(tableOf(mainRows(report).filter(showsSomething), false)),
     ...(isBusy(machine) ? ['**Other programs kept the machine busy, so these figures are unreliable.**'] : []),
   ].join('\n\n');
 }
