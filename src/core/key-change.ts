@@ -1,6 +1,7 @@
 import type { CounterBounds, Operation } from './crdt/operation.ts';
 import type { ObjectKey } from './ids.ts';
 import type { Page, PageSource } from './pages/page.ts';
+import type { Patch } from './patches/patch.ts';
 import type { Version } from './versions/version.ts';
 
 export type KeyChange = Put | Delete | Operate | ChangeExpiry;
@@ -36,8 +37,8 @@ export interface Update {
   readonly digest?: number;
   /** It puts back what an earlier update took. That must not be lost, so the bucket's quota does not apply. */
   readonly isRestoring?: boolean;
-  /** It parses and writes the whole value, so a round takes only a few such updates of a large one. */
-  readonly isPatch?: boolean;
+  /** Set if it parses and writes the whole value, so that a round takes only a few such updates of a large one. */
+  readonly patch?: Pick<Patch, 'growth'>;
   /**
    * Pure. `before`: undefined if the key has no value. `ttlMs`: the bucket's default for a new value.
    * Errors: MissingPages.

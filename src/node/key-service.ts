@@ -83,7 +83,7 @@ export class KeyService implements KeyApi {
   }
 
   isIndexed(bucket: string): boolean {
-    return this.listing.indexes.of(bucket)?.isBuilding === false;
+    return this.listing.indexes.ifReady(bucket) !== undefined;
   }
 
   listBuckets(after: string, timeoutMs: number): Promise<BucketPage> {

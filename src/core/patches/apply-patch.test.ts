@@ -111,14 +111,18 @@ it.each([
   expect(patched(value, `[{"op":"increment","path":"/n",${fields}}]`)).toBe(expected);
 });
 
-it('limits operations, levels and copies', () => {
+it('limits operations, levels, copies and tests', () => {
   const test = { op: 'test', path: '', value: 1 };
   expect(patched('1', operations(...Array(100).fill(test)))).toBe('1');
   expect(patched('1', operations(...Array(101).fill(test)))).toMatch(/at most 100 operations/);
   expect(patched('1', `${'['.repeat(33)}${']'.repeat(33)}`, 'merge')).toMatch(/at most 32 levels/);
   expect(patched('1', operations({ ...test, path: '/a'.repeat(33) }))).toMatch(/0.path: expected at most 32 levels/);
   const doubling = Array(22).fill({ op: 'copy', from: '', path: '/-' });
-  expect(patched('["bytes"]', operations(...doubling))).toBe('failed #12: the patch would copy over 65536 bytes');
+  expect(patched('["bytes"]', operations(...doubling))).toBe(
+    'failed #13: the patch would copy or test over 131072 bytes',
+  );
+  const costly = `{${Array(13_000).fill('"":0')}}`;
+  expect(patched(costly, operations(...Array(100).fill({ ...test, value: { '': 0 } })))).toMatch(/^failed #2: .* over/);
 });
 
 it('can be applied again: the values in a patch are not changed by its later operations', () => {

@@ -2,7 +2,7 @@
 
 import { isEqual } from './json-equality.ts';
 import { type Container, integerIn, type JsonNode, Span, setMember, spanOf, split, textOf } from './json-nodes.ts';
-import { isPrefix, PATCH_BYTES_MAX, type Patch, type PatchOperation, type Path } from './patch.ts';
+import { isPrefix, type Patch, type PatchOperation, type Path, parsedPatch, READ_BYTES_MAX } from './patch.ts';
 
 /** Why an operation cannot be applied to this value. The reason quotes nothing of the value, so it is short. */
 export interface FailedOperation {
@@ -12,9 +12,10 @@ export interface FailedOperation {
 
 /** Returns the new text. Neither argument is changed, and nothing is thrown. */
 export function applyPatch(patch: Patch, value: Span): string | FailedOperation {
-  if (patch.format === 'merge') return textOf(merged(value, patch.document));
+  const parsed = parsedPatch(patch);
+  if (parsed instanceof Span) return textOf(merged(value, parsed));
   const document = new PatchedDocument(value);
-  for (const [operation, one] of patch.operations.entries()) {
+  for (const [operation, one] of parsed.entries()) {
     const reason = document.apply(one);
     if (reason !== undefined) return { operation, reason };
   }
@@ -39,7 +40,7 @@ const NO_SOURCE = 'the path in from does not exist';
 
 /** Each method returns the reason why it has failed, or undefined. */
 class PatchedDocument {
-  private copiedBytes = 0;
+  private readBytes = 0;
 
   constructor(public root: JsonNode) {}
 
@@ -69,20 +70,23 @@ class PatchedDocument {
     return value === undefined ? NO_SOURCE : this.put(to, value, 'insert');
   }
 
-  /** Without the limit, 22 operations could turn 9 bytes into 16 MB. */
   private copy(from: Path, to: Path): string | undefined {
     const value = this.find(from);
     if (value === undefined) return NO_SOURCE;
     const text = textOf(value);
-    this.copiedBytes += Buffer.byteLength(text);
-    if (this.copiedBytes > PATCH_BYTES_MAX) return `the patch would copy over ${PATCH_BYTES_MAX} bytes`;
-    return this.put(to, spanOf(text), 'insert');
+    return this.charge(text) ?? this.put(to, spanOf(text), 'insert');
   }
 
   private test(path: Path, expected: JsonNode): string | undefined {
     const found = this.find(path);
     if (found === undefined) return NO_PATH;
-    return isEqual(found, expected) ? undefined : 'the path has another value';
+    return this.charge(textOf(found)) ?? (isEqual(found, expected) ? undefined : 'the path has another value');
+  }
+
+  /** Without the limit, 22 copies could turn 9 bytes into 16 MB, and 100 tests could take seconds. */
+  private charge(text: string): string | undefined {
+    this.readBytes += Buffer.byteLength(text);
+    return this.readBytes > READ_BYTES_MAX ? `the patch would copy or test over ${READ_BYTES_MAX} bytes` : undefined;
   }
 
   private increment({ path, by, min, max }: PatchOperation & { readonly op: 'increment' }): string | undefined {

@@ -2,8 +2,10 @@
 
 import { integerIn, type JsonNode, type Member, parseSpan, type Span, split, stringIn } from './json-nodes.ts';
 
-/** The size limit of a patch, of the value that it changes, and of all that it copies (rule bounded-patches). */
+/** The size limit of a patch, and of the value that it changes (rule bounded-patches). */
 export const PATCH_BYTES_MAX = 64 * 1024;
+/** For all values that one patch copies or tests. Each operation reads its own again. */
+export const READ_BYTES_MAX = 2 * PATCH_BYTES_MAX;
 export const OPERATIONS_MAX = 100;
 /** For the nesting of a patch, and for the segments of a path. */
 export const LEVELS_MAX = 32;
@@ -12,11 +14,14 @@ export const LEVELS_MAX = 32;
 export const PATCH_FORMATS = ['merge', 'patch'] as const;
 export type PatchFormat = (typeof PATCH_FORMATS)[number];
 
-/** A change of parts of a JSON value, in a linearizable bucket. */
-export type Patch = { readonly kind: 'patch'; readonly text: string } & (
-  | { readonly format: 'merge'; readonly document: Span }
-  | { readonly format: 'patch'; readonly operations: readonly PatchOperation[] }
-);
+/** A valid change of parts of a JSON value. It waits as text, since its parsed form can take ten times the memory. */
+export interface Patch {
+  readonly kind: 'patch';
+  readonly format: PatchFormat;
+  readonly text: string;
+  /** About the most bytes that it can add to a value. */
+  readonly growth: number;
+}
 
 /** The segments of a JSON Pointer (RFC 6901), without their escapes. */
 export type Path = readonly string[];
@@ -33,17 +38,26 @@ type Invalid = (field: string, reason: string) => Error;
 
 /** The caller limits the size of the text. Errors: those that `invalid` makes. */
 export function readPatch(format: PatchFormat, text: string, invalid: Invalid): Patch {
+  const parsed = parse(format, text, invalid);
+  const copies = Array.isArray(parsed) && parsed.some(({ op }) => op === 'copy');
+  return { kind: 'patch', format, text, growth: copies ? PATCH_BYTES_MAX : text.length };
+}
+
+/** The document of a merge patch, or the operations. */
+export const parsedPatch = ({ format, text }: Patch): Span | PatchOperation[] =>
+  parse(format, text, (field, reason) => new Error(`a patch has become invalid: ${field} ${reason}`));
+
+function parse(format: PatchFormat, text: string, invalid: Invalid): Span | PatchOperation[] {
   const document = parseSpan(text);
   if (document === undefined) throw invalid('', 'expected valid JSON');
   if (document.source.depth > LEVELS_MAX) throw invalid('', `expected at most ${LEVELS_MAX} levels`);
-  if (format === 'merge') return { kind: 'patch', text, format, document };
+  if (format === 'merge') return document;
   const items = split(document);
   if (!Array.isArray(items) || items.length > OPERATIONS_MAX)
     throw invalid('', `expected a list of at most ${OPERATIONS_MAX} operations`);
-  const operations = items.map((item, at) =>
+  return items.map((item, at) =>
     readOperation(item, (field, reason) => invalid(field === '' ? `${at}` : `${at}.${field}`, reason)),
   );
-  return { kind: 'patch', text, format, operations };
 }
 
 /** As the standard requires, its operations ignore unknown fields. */

@@ -132,8 +132,8 @@ export class KeySearch {
 
   private isCheap(limit: number): boolean {
     const { bucket, values } = this.request;
-    const index = this.partitionCount > 1 && !this.hasDiffered ? this.deps.indexes.of(bucket) : undefined;
-    if (index === undefined || index.isBuilding || limit > SMALL_PAGE_KEYS) return false;
+    const index = this.partitionCount > 1 && !this.hasDiffered ? this.deps.indexes.ifReady(bucket) : undefined;
+    if (index === undefined || limit > SMALL_PAGE_KEYS) return false;
     return !hasContainers(listedFor(values)) || limit * index.listedBytes <= CHEAP_PAGE_BYTES;
   }
 

@@ -123,10 +123,17 @@ export async function readItems(
 ): Promise<readonly BatchItem[]> {
   const limits = itemLimits(http, bucket);
   const items: BatchItem[] = [];
+  let patchBytes = 0;
   try {
     for (const one of sent) {
       const item = readItem(one, limits);
       items.push(item.oversized === undefined ? item : await checkOversized(http, bucket, item));
+      if (item.change?.kind !== 'patch') continue;
+      // Each patch is a document of its own, which the limit of a batch's values does not see.
+      patchBytes += item.change.text.length;
+      if (patchBytes < PATCH_BYTES_MAX) continue;
+      patchBytes = 0;
+      await http.tickBudget.nextStep();
     }
     return items;
   } catch (error) {

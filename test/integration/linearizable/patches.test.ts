@@ -182,9 +182,16 @@ it('is refused at every node until the last member is upgraded', async () => {
   expect(await values()).toEqual([player(0, ...upTo(5))]);
 });
 
-it('computes only a few patches of a large value in one round', async () => {
+const LARGE = put('k', JSON.stringify({ gold: 99, items: [], text: 'x'.repeat(60_000) }));
+const DOUBLING = patch(Array(13).fill({ op: 'copy', from: '/items', path: '/items/-' }));
+
+it.each([
+  ['is stored', LARGE, []],
+  ['a put of that round stores', put('k', player(99)), [buy(0), LARGE]],
+  ['a patch of that round makes', put('k', player(99)), [buy(0), DOUBLING]],
+])('a round computes only a few patches of a large value that %s', async (_, stored, first) => {
   const { cluster, write, proposer } = await start();
-  await write(put('k', JSON.stringify({ gold: 99, items: [], text: 'x'.repeat(60_000) })));
+  await write(stored);
   const countsByTime = new Map<number, number>();
   const { apply } = PatchUpdate.prototype;
   const spy = vi.spyOn(PatchUpdate.prototype, 'apply').mockImplementation(function (this: PatchUpdate, before) {
@@ -193,6 +200,8 @@ it('computes only a few patches of a large value in one round', async () => {
     return apply.call(this, before);
   });
   const { keys } = cluster.node(proposer).api;
-  await cluster.settle(Promise.all(upTo(40).map((item) => keys.write(buy(item))))).finally(() => spy.mockRestore());
+  await cluster
+    .settle(Promise.all([...first, ...upTo(40).map(buy)].map((one) => keys.write(one))))
+    .finally(() => spy.mockRestore());
   expect(Math.max(...countsByTime.values())).toBeLessThanOrEqual(10);
 });

@@ -169,6 +169,21 @@ it('keeps the older index if memory runs out, and does not build the other again
   expect(indexOf('n1')?.size).toBe(100);
 });
 
+it('builds an index that had to go while it was still empty', async () => {
+  const { cluster, fill, list, warm, indexOf } = await start(3, {
+    bytesMax: 30_000,
+    listingsMin: 1,
+    windowMs: 1000,
+    stepKeys: 4,
+  });
+  await Promise.all([fill(numbered(200, 'k'.repeat(100)), 'long'), fill(numbered(100))]);
+  await Promise.all([list('n1', { bucket: 'long' }), list('n1')]);
+  await cluster.pass(2000);
+  expect([indexOf('n1', 'long'), indexOf('n1')]).toEqual([undefined, undefined]);
+  await warm();
+  expect(indexOf('n1')?.size).toBe(100);
+});
+
 it('leaves a partition to another owner if a candidate turns out to be damaged', async () => {
   const setting = await started(3);
   const { cluster, first } = setting;

@@ -31,13 +31,12 @@ export interface PatchSettings extends UpdateSettings {
 /** A patch that succeeds always writes, even the same value: without a receipt, a late attempt could undo a later write. */
 export class PatchUpdate implements Update {
   readonly kind = 'update';
-  readonly isPatch = true;
   readonly input: Uint8Array;
   readonly digest: number;
 
   constructor(
     private readonly settings: PatchSettings,
-    private readonly patch: Patch,
+    readonly patch: Patch,
     private readonly keepsTtl: boolean,
   ) {
     const format = PATCH_FORMATS.indexOf(patch.format);

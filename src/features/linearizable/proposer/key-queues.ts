@@ -74,8 +74,8 @@ export class KeyQueues {
   private takeBatch(key: ObjectKey, nowMs: number): readonly QueuedRequest[] {
     const waiting = this.waiting.get(key) ?? [];
     const batch: QueuedRequest[] = [];
-    let valueBytes: number | undefined;
-    let patchedBytes = 0;
+    let storedBytes: number | undefined;
+    let [addedBytes, patchedBytes] = [0, 0];
     for (let next = waiting[0]; next !== undefined; next = waiting[0]) {
       // If this node was paused, the request's timer may not have fired yet (rule no-late-writes).
       if (next.deadlineMs <= nowMs) next.expire();
@@ -87,10 +87,12 @@ export class KeyQueues {
       if (next.isDone) continue;
       batch.push(next);
       const change = next.task.write?.change;
-      if (change?.kind !== 'update' || change.isPatch !== true || waiting.length === 0) continue;
-      // Each patch may add its text to the value.
-      valueBytes = (valueBytes ?? this.storedBytes(next.task)) + change.input.length;
-      patchedBytes += valueBytes;
+      if (change?.kind === 'put') addedBytes += change.value.length;
+      if (change?.kind !== 'update') continue;
+      addedBytes += change.patch?.growth ?? change.input.length;
+      if (change.patch === undefined || waiting.length === 0) continue;
+      storedBytes ??= this.storedBytes(next.task);
+      patchedBytes += storedBytes + addedBytes;
     }
     return batch;
   }

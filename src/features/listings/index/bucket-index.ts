@@ -6,8 +6,8 @@ const BTree = sortedBtree.default;
 
 /** The memory of an entry without its key's text: the string's header, and the slots in a leaf of the tree. */
 export const ENTRY_BYTES = 64;
-/** The weight of one page in the mean size of listed values. */
-const PAGE_WEIGHT = 1 / 4;
+/** How much of the size of large values a page of small ones leaves. A bucket may have both, under other prefixes. */
+const KEPT_SHARE = 0.99;
 
 export type Candidate = readonly [key: ObjectKey, partition: Partition];
 
@@ -29,7 +29,7 @@ export class BucketIndex {
   isBuilding = false;
   /** It no longer follows the commits, so no further listing gets it. */
   isDropped = false;
-  /** The mean size of the entries in recent pages with values. */
+  /** The size of an entry in the recent page with the largest values. */
   listedBytes = 0;
   private readonly keys = new BTree<ObjectKey, Partition>(undefined, compareKeys);
   private readonly stamps: (PartitionStamp | undefined)[];
@@ -44,6 +44,11 @@ export class BucketIndex {
 
   get size(): number {
     return this.keys.size;
+  }
+
+  /** The mean memory of a key. */
+  get keyBytes(): number {
+    return this.size === 0 ? ENTRY_BYTES : (this.bytes - this.stamps.length * ENTRY_BYTES) / this.size;
   }
 
   /** Returns by how much the memory has grown. */
@@ -71,7 +76,6 @@ export class BucketIndex {
   }
 
   notePage(bytes: number, entries: number): void {
-    if (entries === 0) return;
-    this.listedBytes += (this.listedBytes === 0 ? 1 : PAGE_WEIGHT) * (bytes / entries - this.listedBytes);
+    if (entries > 0) this.listedBytes = Math.max(bytes / entries, KEPT_SHARE * this.listedBytes);
   }
 }

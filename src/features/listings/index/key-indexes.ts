@@ -40,7 +40,7 @@ export interface KeyIndexesDeps extends BuildDeps {
 interface Interest {
   listings: number;
   sinceMs: number;
-  /** The least memory that each of its keys would take. */
+  /** The memory of a key: at first the least possible, and the true mean once an index has had to go. */
   keyBytes: number;
   isReported: boolean;
 }
@@ -70,6 +70,12 @@ export class KeyIndexes {
   /** Undefined while the bucket has none. */
   of(bucket: string): BucketIndex | undefined {
     return this.indexes.get(bucket);
+  }
+
+  /** The bucket's index if it is built, and all members can have one too. Otherwise a listing is as costly as a scan. */
+  ifReady(bucket: string): BucketIndex | undefined {
+    const index = this.indexes.get(bucket);
+    return index?.isBuilding === false && this.deps.folder.hasLatestFormat ? index : undefined;
   }
 
   /** Counts a listing of several partitions, and returns the index that can serve it. */
@@ -131,11 +137,10 @@ export class KeyIndexes {
     this.complete(index);
   }
 
-  /** At least 1, so that a size for each key can stand for the whole bucket even if its counts are wrong. */
   private keysIn(bucket: string): number {
     const { self, store, currentView } = this.deps;
     const owned = currentView()?.partitionsOf(self) ?? [];
-    return Math.max(1, sum(owned.map((partition) => tryStore(() => store.counts.of(partition, bucket).keys) ?? 0)));
+    return sum(owned.map((partition) => tryStore(() => store.counts.of(partition, bucket).keys) ?? 0));
   }
 
   private set(index: BucketIndex, key: ObjectKey, partition: Partition, isCandidate: boolean): void {
@@ -146,10 +151,9 @@ export class KeyIndexes {
   }
 
   private evict(index: BucketIndex): void {
-    const { bucket, bytes, size } = index;
     this.drop(index);
-    this.interestIn(bucket).keyBytes = bytes / Math.max(1, Math.min(size, this.keysIn(bucket)));
-    this.reportTooLarge(bucket);
+    this.interestIn(index.bucket).keyBytes = index.keyBytes;
+    this.reportTooLarge(index.bucket);
   }
 
   private dropIdle(): void {
