@@ -44,8 +44,10 @@ const TYPES: Readonly<Record<string, Span['type']>> = {
   f: 'literal',
   n: 'literal',
 };
-const SEPARATORS = /[\s,:]*/y;
-const BARE_VALUE = /[^\s,\]}]*/y;
+const [SPACE, QUOTE, COMMA, COLON, BRACKET, BRACE] = [0x20, 0x22, 0x2c, 0x3a, 0x5d, 0x7d];
+
+const isSeparator = (code: number): boolean => code <= SPACE || code === COMMA || code === COLON;
+const endsValue = (code: number): boolean => isSeparator(code) || code === BRACKET || code === BRACE;
 
 /** Valid JSON. One pass finds the end of every container, so splitting one costs only as much as it has members. */
 class Source {
@@ -66,17 +68,14 @@ class Source {
   /** The value or name that begins at `from`, or after the separators there. Undefined at the end of a container. */
   spanAt(from: number): Span | undefined {
     const { text } = this;
-    const start = endOfMatch(SEPARATORS, text, from);
-    const end =
-      text[start] === '"' ? endOfString(text, start) : (this.ends.get(start) ?? endOfMatch(BARE_VALUE, text, start));
+    let start = from;
+    while (isSeparator(text.charCodeAt(start))) start++;
+    let end = start;
+    if (text.charCodeAt(start) === QUOTE) end = endOfString(text, start);
+    else if (text[start] === '{' || text[start] === '[') end = this.ends.get(start) ?? start;
+    else while (end < text.length && !endsValue(text.charCodeAt(end))) end++;
     return end > start ? new Span(this, start, end) : undefined;
   }
-}
-
-function endOfMatch(pattern: RegExp, text: string, from: number): number {
-  pattern.lastIndex = from;
-  pattern.test(text);
-  return pattern.lastIndex;
 }
 
 /** `json` must be valid. */
@@ -101,16 +100,20 @@ export function split(node: JsonNode): Container | undefined {
   if (!(node instanceof Span)) return node;
   const { type, source } = node;
   if (type !== 'array' && type !== 'object') return undefined;
-  const parts: Span[] = [];
-  for (let part = source.spanAt(node.start + 1); part !== undefined; part = source.spanAt(part.end)) parts.push(part);
-  if (type === 'array') return parts;
-  const members = new Map<string, Member>();
-  for (const [at, value] of parts.entries()) {
-    const quoted = at % 2 === 1 ? parts[at - 1]?.text : undefined;
-    if (quoted !== undefined) members.set(JSON.parse(quoted), { quoted, value });
+  const container: Container = type === 'array' ? [] : new Map();
+  let quoted: string | undefined;
+  for (let part = source.spanAt(node.start + 1); part !== undefined; part = source.spanAt(part.end)) {
+    if (Array.isArray(container)) container.push(part);
+    else if (quoted === undefined) quoted = part.text;
+    else {
+      container.set(unquoted(quoted), { quoted, value: part });
+      quoted = undefined;
+    }
   }
-  return members;
+  return container;
 }
+
+const unquoted = (quoted: string): string => (quoted.includes('\\') ? JSON.parse(quoted) : quoted.slice(1, -1));
 
 /** An existing member keeps its place. */
 export function setMember(members: Map<string, Member>, name: string, value: JsonNode): void {
@@ -128,13 +131,23 @@ export function textOf(root: JsonNode): string {
   return text;
 }
 
+/** The container's text, in pieces between the containers that it holds. */
 function partsOf(container: Container): (JsonNode | string)[] {
   const isArray = Array.isArray(container);
-  const parts: (JsonNode | string)[] = [isArray ? '[' : '{'];
-  const add = (label: string, value: JsonNode) => parts.push(parts.length > 1 ? `,${label}` : label, value);
+  const parts: (JsonNode | string)[] = [];
+  let [text, comma] = [isArray ? '[' : '{', ''];
+  const add = (label: string, value: JsonNode): void => {
+    text += comma + label;
+    comma = ',';
+    if (value instanceof Span) text += value.text;
+    else {
+      parts.push(text, value);
+      text = '';
+    }
+  };
   if (isArray) for (const item of container) add('', item);
   else for (const { quoted, value } of container.values()) add(`${quoted}:`, value);
-  parts.push(isArray ? ']' : '}');
+  parts.push(text + (isArray ? ']' : '}'));
   return parts;
 }
 
@@ -146,5 +159,5 @@ export function integerIn(node: JsonNode | undefined): number | undefined {
 }
 
 export function stringIn(node: JsonNode | undefined): string | undefined {
-  return node instanceof Span && node.type === 'string' ? JSON.parse(node.text) : undefined;
+  return node instanceof Span && node.type === 'string' ? unquoted(node.text) : undefined;
 }
