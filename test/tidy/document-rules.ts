@@ -66,14 +66,14 @@ function anchorsOf(text: string): ReadonlySet<string> {
   return new Set([...names, ...Array.from(text.matchAll(/<a id="([\w-]+)">/g), ([, name = '']) => name)]);
 }
 
-const HISTORY_PAGES = ['CHANGELOG.md', 'docs/upgrade.md'];
+const HISTORY_PAGES = ['CHANGELOG.md', 'docs/upgrade.md', 'docs/inside/results.md'];
 const GENERATED = /<!-- ([\w-]+):begin -->[\s\S]*?<!-- \1:end -->/g;
 /** Three numbers that are not part of an IP address. */
 const VERSION = /(?<![\d.])\d+\.\d+\.\d+(?!\.?\d)/g;
 
 /**
- * Finds pages that name one of the changelog's releases other than the newest. Generated sections are exempt, because a
- * measurement must say which release it is of.
+ * Finds pages that name one of the changelog's releases other than the newest. Results and generated sections are exempt,
+ * because a measurement must say which release it is of.
  */
 export function earlierReleaseFindings(pages: readonly SourceFile[], changelog: SourceFile): Finding[] {
   const [, ...earlier] = Array.from(changelog.text.matchAll(/^## (\d\S+)/gm), ([, release]) => release);
