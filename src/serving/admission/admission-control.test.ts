@@ -192,7 +192,7 @@ describe('seats', () => {
     'with polls %i ms late and links of %i ms, %i lone large values start, not a burst',
     async (lateMs, peerMs, count) => {
       const { client, pass } = startNode({ lateMs, peerMs });
-      const large = client(keyDemand('b', 1 << 20), 500);
+      const large = client(keyDemand('b', 1e6), 500);
       large.send(16);
       await pass(200);
       expect(large.waitsMs).toHaveLength(count);
