@@ -6,7 +6,7 @@ import { UNLIMITED } from '../core/cluster/bucket-properties.ts';
 import { MemoryNodeApi } from '../testing/memory-node-api.ts';
 import { QuorateClient } from './quorate-client.ts';
 import { type Content, type ReadResult, withContent } from './results.ts';
-import { updateKey } from './update-key.ts';
+import { DELETE, updateKey } from './update-key.ts';
 import { UpdateQueues } from './update-queues.ts';
 
 /** Recognises writes by their keys, as the cluster does, and can lose its responses. */
@@ -112,15 +112,15 @@ describe('update', () => {
     expect(await client.get('carts', '42')).toMatchObject({ kind: 'value' });
   });
 
-  it('deletes where the function returns undefined, also what came meanwhile', async () => {
+  it('deletes where the function returns DELETE, also what came meanwhile', async () => {
     const { client, store } = await start();
-    expect(await client.update('b', 'k', () => undefined)).toMatchObject({ kind: 'missing' });
+    expect(await client.update('b', 'k', () => DELETE)).toMatchObject({ kind: 'missing' });
     expect(store.asked).toEqual([]);
     await client.put('b', 'k', 'old');
     let calls = 0;
     const deleted = await client.update('b', 'k', async () => {
       if (calls++ === 0) await client.put('b', 'k', 'new');
-      return undefined;
+      return DELETE;
     });
     expect([calls, deleted.kind]).toEqual([2, 'missing']);
   });

@@ -12,23 +12,20 @@ const UNKNOWN = problem(504, 'quorum-not-met', 'Quorum not met', 'too few');
 afterEach(() => vi.useRealTimers());
 
 /** `write` gets the number of the write request, from 1. */
-async function start(write: (count: number) => CannedAnswer, read: CannedAnswer = VALUE, Client = QuorateClient) {
+async function start(write: (count: number) => CannedAnswer, read: CannedAnswer = VALUE) {
   const writes = () => node.requests.filter(({ method }) => method !== 'GET').map(({ headers }) => headers);
   const node: CannedServer = await CannedServer.start(({ method }) =>
     method === 'GET' ? read : write(writes().length),
   );
   onTestFinished(() => node.stop());
-  return { client: new Client([node.address]), writes };
+  return { client: new QuorateClient([node.address]), writes };
 }
 
 it('deletes with DELETE, and warns once when undefined deletes a value', async () => {
-  // Another test file may have used up the one warning of this process.
-  vi.resetModules();
-  const { QuorateClient: Fresh } = await import('./quorate-client.ts');
   const warnings = vi.spyOn(process, 'emitWarning').mockReturnValue();
   onTestFinished(() => warnings.mockRestore());
-  await (await start(() => VALUE, MISSING, Fresh)).client.update('b', 'k', () => undefined);
-  const { client, writes } = await start(() => ({ status: 204, headers: { 'quorate-quorum': 'w=2/2' } }), VALUE, Fresh);
+  await (await start(() => VALUE, MISSING)).client.update('b', 'k', () => undefined);
+  const { client, writes } = await start(() => ({ status: 204, headers: { 'quorate-quorum': 'w=2/2' } }));
   expect(await client.update('b', 'k', () => DELETE)).toMatchObject({ kind: 'missing' });
   expect(warnings).not.toHaveBeenCalled();
   for (const _ of [1, 2]) await client.update('b', 'k', () => undefined);
