@@ -118,7 +118,7 @@ describe('update', () => {
     expect(store.asked).toEqual([]);
     await client.put('b', 'k', 'old');
     let calls = 0;
-    const deleted = await client.update('b', 'k', async () => {
+    const deleted = await client.update('b', 'k', async (): Promise<typeof DELETE> => {
       if (calls++ === 0) await client.put('b', 'k', 'new');
       return DELETE;
     });
