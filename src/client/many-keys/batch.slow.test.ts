@@ -78,7 +78,7 @@ describe('throwIfFailed', () => {
 
 describe('batch', () => {
   it.each([
-    [[{ op: 'PUT', key: 'k', value: 'v' }], 'op: expected get, put, delete, update, not PUT'],
+    [[{ op: 'PUT', key: 'k', value: 'v' }], 'op: expected get, put, delete, update, patch, merge, not PUT'],
     [[{ op: 'put', key: 'k', value: 'v', tll: '1h' }], 'there is no option "tll": did you mean "ttl"?'],
     [[null], 'expected an object, not null'],
     [{ op: 'get', key: 'k' }, 'expected a list of items, not object'],

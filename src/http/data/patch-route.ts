@@ -6,7 +6,7 @@ import { PATCH_BYTES_MAX, PATCH_FORMATS, type PatchFormat, readPatch } from '../
 import { PATCH_TYPES } from '../../encoding/patch-types.ts';
 import { patchDemand } from '../../serving/admission/demand.ts';
 import type { HttpContext } from '../http-context.ts';
-import { touchParameters, writeParameters } from '../request/query-parameters.ts';
+import { patchParameters, touchParameters } from '../request/query-parameters.ts';
 import { badBody, collectBody } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { badHeader, checkWriteHeaders, rejectMeta } from '../request/request-headers.ts';
@@ -40,7 +40,7 @@ async function patch(
   format: PatchFormat,
   body: Buffer,
 ): Promise<void> {
-  const parameters = writeParameters(ctx.query, 'PUT');
+  const parameters = patchParameters(ctx.query);
   rejectMeta(ctx.headers, 'patch');
   const condition = writeCondition(http, address.bucket, ctx.headers);
   await takeTurn(http, ctx, patchDemand(address.bucket, 1), parameters.timeoutMs);

@@ -87,7 +87,8 @@ const SAMPLES = [
 
 /** The parser's reason to reject the parameter, if it has one. `Accept` keeps feeds from beginning. */
 async function rejection(operation: DescribedOperation, name: string, value: string): Promise<string | undefined> {
-  const headers = ['Accept: none/none', 'Content-Type: application/json'];
+  const type = operation.operationId === 'touchKey' ? 'application/merge-patch+json' : 'application/json';
+  const headers = ['Accept: none/none', `Content-Type: ${type}`];
   const body = operation.requestBody && '{"since":"now"}';
   const response = await http.request(operation.method, `${pathOf(operation)}?${name}=${value}`, headers, body);
   if (response.status !== 400) return undefined;

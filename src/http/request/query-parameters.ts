@@ -15,6 +15,7 @@ const PUT_NAMES = [...DELETE_NAMES, 'ttl', 'expires', 'returnvalue'];
 const COUNTER_NAMES = [...PUT_NAMES, 'keepttl'];
 const PIECE_NAMES = PUT_NAMES.filter((name) => name !== 'r' && name !== 'returnvalue');
 const TOUCH_NAMES = ['ttl', 'expires', 'r', 'w', 'pw', 'sloppy', 'timeout'];
+const PATCH_NAMES = [...TOUCH_NAMES, 'returnvalue'];
 const BATCH_NAMES = ['r', 'pr', 'w', 'pw', 'sloppy', 'timeout', 'ttl', 'expires', 'returnvalue', 'explain', 'keepttl'];
 const RANGE_NAMES = ['prefix', 'start', 'end'];
 const LIST_NAMES = [...RANGE_NAMES, 'reverse', 'limit', 'cursor', 'values', 'partition', 'r', 'timeout', 'explain'];
@@ -67,6 +68,10 @@ export function pieceParameters(query: string | undefined) {
 
 export function touchParameters(query: string | undefined) {
   return writeOf(readQuery(query, TOUCH_NAMES));
+}
+
+export function patchParameters(query: string | undefined) {
+  return writeOf(readQuery(query, PATCH_NAMES));
 }
 
 export function batchParameters(query: string | undefined) {
