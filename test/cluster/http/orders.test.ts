@@ -187,7 +187,7 @@ describe('a rate limit', () => {
 });
 
 it('a leaderboard has the best score of each player', async () => {
-  const { record, top } = recipe('board');
+  const { record, top } = recipe('leaderboard');
   const results = Object.entries({ ada: [9, 100], bob: [20, 99, 99], 17: [30], eve: [5] });
   await Promise.all(results.flatMap(([player, scores]) => scores.map((score) => record('chess', player, score))));
   await record('chess960', 'eve', 1000);
