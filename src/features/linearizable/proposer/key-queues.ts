@@ -1,4 +1,4 @@
-import { StoreError } from '../../../contracts/errors.ts';
+import { StoreError, tryStore } from '../../../contracts/errors.ts';
 import type { Clock, Store, Timer } from '../../../contracts/ports.ts';
 import type { OutcomeListener, QuorumReport } from '../../../coordinator/api.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
@@ -99,12 +99,7 @@ export class KeyQueues {
 
   /** The round itself reports a record that cannot be read. */
   private storedBytes({ partition, key }: LinearizableKey): number {
-    try {
-      return this.store.read(partition, key)?.length ?? 0;
-    } catch (error) {
-      if (error instanceof StoreError) return ROUND_PATCH_BYTES;
-      throw error;
-    }
+    return tryStore(() => this.store.read(partition, key)?.length ?? 0) ?? ROUND_PATCH_BYTES;
   }
 }
 
