@@ -19,7 +19,7 @@ import {
   ownState,
   valuesOf,
 } from './entries.ts';
-import { type Expiry, expiryToCopy } from './expiry-entry.ts';
+import { type Expiry, expiryToCopy, removableAfterExpiry } from './expiry-entry.ts';
 import { type Operation, onlyRemoves, type Step } from './operation.ts';
 import { type NewReceipt, pageWith } from './operation-receipts.ts';
 import { BARE_FIELDS, fieldHash, fieldsOfAttempt, type ReceiptFields, UNCHECKED_FIELDS } from './receipt-list.ts';
@@ -91,7 +91,9 @@ class DeltaBuilder {
   private readonly removedStates = new Map<string, SumState[]>();
   /** The entries that the key has and that have not expired, by field. */
   private readonly fields = new Map<string, FieldEntries>();
-  /** The same entries, with those for the expiry. */
+  /** The entries of expired values, by field. They count only for removals. */
+  private readonly expiredFields = new Map<string, FieldEntries>();
+  /** The entries that have not expired, with those for the expiry. */
   private readonly current: readonly DecodedEntry[];
   /** That of the new entries. */
   private readonly expiresMs: number | undefined;
@@ -116,6 +118,8 @@ class DeltaBuilder {
     const current = all.filter((value) => !isValueExpired(value, nowMs)).flat();
     this.current = current;
     for (const one of current) if (one.entry.kind !== 'expiry') this.field(one.entry.field).entries.push(one);
+    for (const one of all.filter((value) => isValueExpired(value, nowMs)).flatMap(removableAfterExpiry))
+      this.field(one.entry.field, this.expiredFields).entries.push(one);
     // The last of these entries stays, to expire entries that only other owners have.
     const expired = beyondLimit(all.filter((value) => isValueExpired(value, nowMs - EXPIRY_GRACE_MS)));
     const last = latestOf(expired)?.sibling;
@@ -182,11 +186,15 @@ class DeltaBuilder {
 
   private remove(field: string, member: string | undefined): void {
     const { context, causalClock } = this.ctx;
-    const current = this.field(field);
-    for (const one of member === undefined ? current.entries : current.withMember(member))
-      if ((context === undefined || hasDot(context, one.sibling.dot)) && this.cover(one))
-        this.replaced.push(one.sibling.dot);
-    if (member === undefined) this.noteStates(field, current.entries);
+    const [current, expired] = [this.field(field), this.field(field, this.expiredFields)];
+    const removedFrom = (held: FieldEntries) =>
+      (member === undefined ? held.entries : held.withMember(member)).filter(
+        ({ sibling }) => context === undefined || hasDot(context, sibling.dot),
+      );
+    for (const one of removedFrom(current)) if (this.cover(one)) this.replaced.push(one.sibling.dot);
+    // The owner of another attempt may have dropped these, so they do not count as replaced.
+    for (const one of removedFrom(expired)) this.cover(one);
+    if (member === undefined) this.noteStates(field, [...expired.entries, ...current.entries]);
     const seen = context === undefined ? EMPTY_DOTS : subtract(context, causalClock);
     if (seen.length === 0) return;
     this.removesUnseen = true;
@@ -236,11 +244,11 @@ class DeltaBuilder {
     else this.unseen.push(sibling.dot);
   }
 
-  private field(name: string): FieldEntries {
-    let field = this.fields.get(name);
+  private field(name: string, fields = this.fields): FieldEntries {
+    let field = fields.get(name);
     if (field === undefined) {
       field = new FieldEntries();
-      this.fields.set(name, field);
+      fields.set(name, field);
     }
     return field;
   }

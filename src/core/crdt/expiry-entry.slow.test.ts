@@ -52,6 +52,23 @@ describe.each([
     expect([two.value, visibleUntilMs(two.siblings)]).toEqual([['a', 'd'], LATER]);
   });
 
+  it('takes effect at an owner that has missed a later expiry, and takes the set for expired', () => {
+    const [one, two] = ownersWith(SOON, SOON, isLegacy);
+    const prolonged = operate(one, [add('d')], LATER);
+    two.nowMs = SOON + 1;
+    one.take(operate(two, [remove('a')]));
+    two.take(prolonged);
+    for (const copy of [one, two])
+      expect([copy.value, visibleUntilMs(copy.siblings)]).toEqual([['b', 'c', 'd'], LATER]);
+  });
+
+  it('does not revive the set after its expiry', () => {
+    const [one] = ownersWith(NEVER, SOON, isLegacy);
+    one.nowMs = SOON + 1;
+    operate(one, [remove('b'), remove('c')]);
+    expect(visibleEntries(one.siblings, one.nowMs)).toEqual([]);
+  });
+
   it('leaves only an orphan with the last member, which is not visible', () => {
     const [one] = ownersWith(SOON, NEVER, isLegacy);
     for (const member of ['c', 'a']) operate(one, [remove(member)]);
@@ -76,6 +93,18 @@ it('a removal keeps the expiry of members that reach its owner later', () => {
   operate(two, [remove('d')], undefined, one.read());
   two.take(prolonged);
   expect([two.value, visibleUntilMs(two.siblings)]).toEqual([['a', 'b', 'c'], LATER]);
+});
+
+it('an owner that takes a map for expired removes the part of a counter that it has seen', () => {
+  const [one, two] = [new TypedCopy(actor(1)), new TypedCopy(actor(2))];
+  const count = (by: number, expiresMs: number) =>
+    one.operate({ type: 'map', steps: [increment(by, 'visits')] }, { expiresMs });
+  two.take(count(5, SOON));
+  const prolonged = count(1, LATER);
+  two.nowMs = SOON + 1;
+  one.take(two.operate({ type: 'map', steps: [remove(undefined, 'visits')] }));
+  two.take(prolonged);
+  expect([one.value, two.value]).toEqual([{ visits: 1 }, { visits: 1 }]);
 });
 
 it('an operation begins a new set if the old one has expired since its timestamp was taken', () => {

@@ -30,6 +30,16 @@ export function expiryToCopy(entries: readonly DecodedEntry[]): Expiry | undefin
   return latest?.entry.kind === 'expiry' ? undefined : latest;
 }
 
+/**
+ * The members and fields that a removal can take from an expired value. Its owner may only have missed a later expiry.
+ * The entry that decides the expiry stays, or the rest of the value would return.
+ */
+export function removableAfterExpiry(value: readonly DecodedEntry[]): readonly DecodedEntry[] {
+  const latest = latestOf(value);
+  const deciding = value.find((one) => one.entry.kind === 'expiry' && one.timestamp === latest?.timestamp) ?? latest;
+  return value.filter((one) => one.entry.kind !== 'expiry' && one !== deciding);
+}
+
 const neverExpires = ({ expiresMs }: DecodedEntry): boolean => expiresMs === undefined;
 
 /**

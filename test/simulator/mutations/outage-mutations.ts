@@ -90,6 +90,14 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
     test: EXPIRY_ENTRY,
   },
   {
+    name: 'a removal spares the members of a set that its owner takes for expired',
+    rule: 'removals-keep-expiry',
+    file: 'core/crdt/apply-operation.js',
+    find: 'of removedFrom(expired))',
+    replace: 'of [])',
+    test: EXPIRY_ENTRY,
+  },
+  {
     name: "a removal applies its bucket's ttl",
     rule: 'removals-keep-expiry',
     file: 'coordinator/write/eventual-writes.js',
