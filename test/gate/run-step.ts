@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { readLongRuns } from '../../bench/report/long-runs.ts';
 import { commitOf } from '../../bench/report/origin.ts';
 import type { Tally } from '../support/closing-line.ts';
@@ -13,7 +13,6 @@ import { REPORT, SEED, type Step } from './stages.ts';
 const STEP_MS_MAX = 3_600_000;
 /** After an interruption, the simulator would go on to shrink a seed that has failed. */
 const STOP_MS_MAX = 5000;
-const VECTORS = '../shared/vectors';
 
 /** Runs a step, with its output on this process's. Rejects if `signal` aborts it. */
 export async function runStep(root: string, step: Step, fingerprint: string, signal: AbortSignal): Promise<Result> {
@@ -23,14 +22,8 @@ export async function runStep(root: string, step: Step, fingerprint: string, sig
     const [report, tally] = [join(folder, 'report.jsonl'), join(folder, 'tally.json')];
     const args = step.args.map((arg) => (arg === SEED ? `${Number.parseInt(fingerprint.slice(0, 7), 16)}` : arg));
     const command = ['node', ...args].join(' ').replace(` --report ${REPORT}`, '');
-    const vectors = resolve(root, VECTORS);
     // With CI set, a test that is skipped for lack of a program counts as failed.
-    const env = {
-      ...(existsSync(vectors) && { QUORATE_VECTORS: vectors }),
-      ...process.env,
-      CI: 'true',
-      TEST_TALLY_FILE: tally,
-    };
+    const env = { ...process.env, CI: 'true', TEST_TALLY_FILE: tally };
     const startMs = performance.now();
     const passed = await succeeds(
       args.map((arg) => (arg === REPORT ? report : arg)),
