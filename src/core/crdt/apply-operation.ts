@@ -118,12 +118,12 @@ class DeltaBuilder {
     const current = all.filter((value) => !isValueExpired(value, nowMs)).flat();
     this.current = current;
     for (const one of current) if (one.entry.kind !== 'expiry') this.field(one.entry.field).entries.push(one);
-    for (const one of all.filter((value) => isValueExpired(value, nowMs)).flatMap(removableAfterExpiry))
-      this.field(one.entry.field, this.expiredFields).entries.push(one);
     // The last of these entries stays, to expire entries that only other owners have.
     const expired = beyondLimit(all.filter((value) => isValueExpired(value, nowMs - EXPIRY_GRACE_MS)));
     const last = latestOf(expired)?.sibling;
     for (const { sibling } of expired) if (sibling !== last) this.covered.push(sibling.dot);
+    for (const one of all.filter((value) => isValueExpired(value, nowMs)).flatMap(removableAfterExpiry))
+      if (one.sibling !== last) this.field(one.entry.field, this.expiredFields).entries.push(one);
     this.expiresMs = Number.isFinite(ctx.expiresMs) ? ctx.expiresMs : undefined;
     const beganMs = current[0]?.sinceMs ?? expiryOf(all.at(-1) ?? []);
     // The timestamp may be that of the read before the write. An entry that began then would revive the expired value.
@@ -186,15 +186,12 @@ class DeltaBuilder {
 
   private remove(field: string, member: string | undefined): void {
     const { context, causalClock } = this.ctx;
-    const [current, expired] = [this.field(field), this.field(field, this.expiredFields)];
-    const removedFrom = (held: FieldEntries) =>
-      (member === undefined ? held.entries : held.withMember(member)).filter(
-        ({ sibling }) => context === undefined || hasDot(context, sibling.dot),
-      );
-    for (const one of removedFrom(current)) if (this.cover(one)) this.replaced.push(one.sibling.dot);
-    // The owner of another attempt may have dropped these, so they do not count as replaced.
-    for (const one of removedFrom(expired)) this.cover(one);
-    if (member === undefined) this.noteStates(field, [...expired.entries, ...current.entries]);
+    const held = [this.field(field, this.expiredFields), this.field(field)];
+    const entries = held.flatMap((one) => (member === undefined ? one.entries : one.withMember(member)));
+    for (const one of entries)
+      if ((context === undefined || hasDot(context, one.sibling.dot)) && this.cover(one))
+        this.replaced.push(one.sibling.dot);
+    if (member === undefined) this.noteStates(field, entries);
     const seen = context === undefined ? EMPTY_DOTS : subtract(context, causalClock);
     if (seen.length === 0) return;
     this.removesUnseen = true;

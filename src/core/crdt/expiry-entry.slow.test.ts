@@ -52,16 +52,6 @@ describe.each([
     expect([two.value, visibleUntilMs(two.siblings)]).toEqual([['a', 'd'], LATER]);
   });
 
-  it('takes effect at an owner that has missed a later expiry, and takes the set for expired', () => {
-    const [one, two] = ownersWith(SOON, SOON, isLegacy);
-    const prolonged = operate(one, [add('d')], LATER);
-    two.nowMs = SOON + 1;
-    one.take(operate(two, [remove('a')]));
-    two.take(prolonged);
-    for (const copy of [one, two])
-      expect([copy.value, visibleUntilMs(copy.siblings)]).toEqual([['b', 'c', 'd'], LATER]);
-  });
-
   it('does not revive the set after its expiry', () => {
     const [one] = ownersWith(NEVER, SOON, isLegacy);
     one.nowMs = SOON + 1;
@@ -93,6 +83,15 @@ it('a removal keeps the expiry of members that reach its owner later', () => {
   operate(two, [remove('d')], undefined, one.read());
   two.take(prolonged);
   expect([two.value, visibleUntilMs(two.siblings)]).toEqual([['a', 'b', 'c'], LATER]);
+});
+
+it('a removal takes effect at an owner that has missed a later expiry, and takes the set for expired', () => {
+  const [one, two] = ownersWith(SOON, SOON);
+  const prolonged = operate(one, [add('d')], LATER);
+  two.nowMs = SOON + 1;
+  one.take(operate(two, [remove('c')]));
+  two.take(prolonged);
+  for (const copy of [one, two]) expect([copy.value, visibleUntilMs(copy.siblings)]).toEqual([['a', 'b', 'd'], LATER]);
 });
 
 it('an owner that takes a map for expired removes the part of a counter that it has seen', () => {

@@ -32,12 +32,12 @@ export function expiryToCopy(entries: readonly DecodedEntry[]): Expiry | undefin
 
 /**
  * The members and fields that a removal can take from an expired value. Its owner may only have missed a later expiry.
- * The entry that decides the expiry stays, or the rest of the value would return.
+ * None if only a member or field has the expiry: without that one, the rest of the value would return.
  */
 export function removableAfterExpiry(value: readonly DecodedEntry[]): readonly DecodedEntry[] {
   const latest = latestOf(value);
-  const deciding = value.find((one) => one.entry.kind === 'expiry' && one.timestamp === latest?.timestamp) ?? latest;
-  return value.filter((one) => one.entry.kind !== 'expiry' && one !== deciding);
+  const hasOwnEntry = value.some(({ entry, timestamp }) => entry.kind === 'expiry' && timestamp === latest?.timestamp);
+  return hasOwnEntry ? value.filter(({ entry }) => entry.kind !== 'expiry') : [];
 }
 
 const neverExpires = ({ expiresMs }: DecodedEntry): boolean => expiresMs === undefined;

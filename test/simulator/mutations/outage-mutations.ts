@@ -93,8 +93,8 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
     name: 'a removal spares the members of a set that its owner takes for expired',
     rule: 'removals-keep-expiry',
     file: 'core/crdt/apply-operation.js',
-    find: 'of removedFrom(expired))',
-    replace: 'of [])',
+    find: '[this.field(field, this.expiredFields), ',
+    replace: '[',
     test: EXPIRY_ENTRY,
   },
   {
