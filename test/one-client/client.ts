@@ -17,15 +17,26 @@ import {
 } from './responses.ts';
 
 export class Bucket {
-  /** The acknowledged properties, and those of later changes that have failed but may still be applied. */
-  possible: readonly Properties[];
   readonly keys: Key[] = [];
+  /** The last acknowledged change, and the failed ones that may be applied after it. */
+  private changes: readonly { readonly properties: Properties; readonly inFlightUntilMs: number }[];
 
   constructor(
     readonly name: string,
     public properties: Properties,
   ) {
-    this.possible = [properties];
+    this.changes = [{ properties, inFlightUntilMs: 0 }];
+  }
+
+  get possible(): readonly Properties[] {
+    return this.changes.map(({ properties }) => properties);
+  }
+
+  /** A change that has failed early can reach the leader after the next one, but not long after its timeout. */
+  noteChange(properties: Properties, sentMs: number, isAcknowledged: boolean): void {
+    const earlier = this.changes.filter(({ inFlightUntilMs }) => !isAcknowledged || inFlightUntilMs > sentMs);
+    this.changes = [...earlier, { properties, inFlightUntilMs: isAcknowledged ? 0 : sentMs + PATIENCE_MS }];
+    this.properties = properties;
   }
 }
 
@@ -214,8 +225,7 @@ export class Client {
   async configure(node: Machine, bucket: Bucket, properties: Properties): Promise<boolean> {
     const response = await this.send(node, bucket.name, propertiesRequest(bucket.name, properties), [204]);
     const isAcknowledged = response?.status === 204;
-    bucket.possible = isAcknowledged ? [properties] : [...bucket.possible, properties];
-    bucket.properties = properties;
+    bucket.noteChange(properties, this.period.sentMs, isAcknowledged);
     return isAcknowledged;
   }
 
