@@ -138,9 +138,11 @@ class Expected {
   }
 
   private areTwins(one: DecodedEntry, other: DecodedEntry): boolean {
-    const requestOf = (part: DecodedEntry): number | undefined =>
-      [...this.events, ...this.lost].find(({ added }) => added.includes(part))?.request;
-    return isLike(one, other) && requestOf(one) === requestOf(other);
+    return isLike(one, other) && this.requestOf(one) === this.requestOf(other);
+  }
+
+  private requestOf(part: DecodedEntry): number | undefined {
+    return [...this.events, ...this.lost].find(({ added }) => added.includes(part))?.request;
   }
 
   /** For a person. Undefined: there is none. */
@@ -233,7 +235,11 @@ class Expected {
     const seen = dataTypes.sent.get(request)?.dots;
     const isSeen = isRead ?? seen?.has(formatDot(one.sibling.dot)) ?? isHeld;
     const { steps = [] } = dataTypes.operations.find(({ id }) => id === request) ?? {};
-    return steps.some((step) => (step.kind === 'remove' ? isSeen : isHeld) && takesAway(step, one));
+    // Of two concurrent writes, the later timestamp wins, in whichever order an owner stores them (rule final-timestamps).
+    const isWinner = (): boolean =>
+      event.added.some((own) => isLike(own, one) && own.timestamp < one.timestamp) &&
+      !dataTypes.precedes(this.requestOf(one), request);
+    return steps.some((step) => takesAway(step, one) && (step.kind === 'remove' ? isSeen : isHeld && !isWinner()));
   }
 }
 

@@ -227,6 +227,10 @@ export const PRODUCT_FAULTS: readonly NamedRun[] = [
 
 /** Schedules that failed although the product kept its promises. They test the checkers and the simulator. */
 export const FALSE_ALARMS: readonly NamedRun[] = [
+  {
+    name: 'The checker expected an assignment to replace a concurrent one with a later timestamp.',
+    file: '249160933.json.gz',
+  },
   // Limits of the product, which the checkers must allow.
   {
     name: 'The next owners of a key need not show what one of two former owners returned to a read with r=1.',

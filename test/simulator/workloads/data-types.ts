@@ -71,6 +71,8 @@ export class DataTypes implements Workload {
   readonly lastShown: { readonly key: ObjectKey; readonly at: string; readonly fields: Fields }[] = [];
   /** When each request was sent, once or again. */
   private readonly begun = new Map<number, readonly Asked[]>();
+  /** When each request was first acknowledged. */
+  private readonly acknowledgedMs = new Map<number | undefined, number>();
   private readonly reads = new Map<ObjectKey, Seen[]>();
   /** Requests by counter and digit. */
   private readonly incrementing = new Map<string, number>();
@@ -133,6 +135,11 @@ export class DataTypes implements Workload {
 
   askedFor(request: number): readonly Asked[] {
     return this.begun.get(request) ?? [];
+  }
+
+  /** Whether `earlier` was acknowledged before `later` was first sent. */
+  precedes(earlier: number | undefined, later: number): boolean {
+    return (this.acknowledgedMs.get(earlier) ?? Number.POSITIVE_INFINITY) <= (this.askedFor(later)[0]?.atMs ?? 0);
   }
 
   /** Those that the sum has, and the ones that it has replaced had not. */
@@ -222,6 +229,7 @@ export class DataTypes implements Workload {
         const events = this.events.filter((event) => event.request === id);
         this.simulation.copies.acknowledged(events, quorum);
         this.known.add(id);
+        if (!this.acknowledgedMs.has(id)) this.acknowledgedMs.set(id, this.simulation.world.nowMs);
         if (type === 'set' && operation.again === undefined) this.passOn(key, context, this.sent.get(id), events);
         if (!isAgainAtOnce) repeat();
       },
