@@ -78,17 +78,17 @@ describe('one node with small limits', () => {
   const connect = () => new RawConnection(cluster.httpPort('n1'));
   const admin = (path: string) => send(cluster.httpPort('n1'), path);
 
-  it('over the number of requests at once: 429 with Retry-After, and nothing was done; later it is taken', async () => {
-    const held = ['a', 'b', 'c'].map((key) => connect().write(put(key, 2), 'v'));
-    await expect.poll(async () => (await admin('/v1/version')).status).toBe(429);
-    const refused = await send(cluster.httpPort('n1'), '/v1/kv/b/refused', { method: 'PUT', body: 'x' });
-    expect(jsonOf(refused)).toMatchObject({ status: 429, code: 'overloaded', retryable: true });
-    expect(headerOf(refused, 'retry-after')).toMatch(/^\d+$/);
-    // What an operator watches is still answered.
-    for (const path of ['/healthz', '/readyz', '/metrics']) expect((await admin(path)).status).toBe(200);
-    for (const connection of held) expect(await connection.write('!').whole()).toMatch(/^HTTP\/1\.1 204 /);
-    expect((await admin('/v1/kv/b/refused')).status).toBe(404);
-    expect((await admin('/v1/kv/b/a')).body.toString()).toBe('v!');
+  it('more slow uploads than limits.requests keep nobody out, and are all stored', async () => {
+    const keys = ['a', 'b', 'c', 'd'];
+    const held = [];
+    for (const key of keys) {
+      const connection = connect().write(put(key, 2, 'Expect: 100-continue\r\n'));
+      await connection.until(/^HTTP\/1\.1 100 /);
+      held.push(connection.write('v'));
+    }
+    expect((await send(cluster.httpPort('n1'), '/v1/kv/b/other', { method: 'PUT', body: 'x' })).status).toBe(204);
+    for (const connection of held) expect(await connection.write('!').whole()).toMatch(/^HTTP\/1\.1 204 /m);
+    for (const key of keys) expect((await admin(`/v1/kv/b/${key}`)).body.toString()).toBe('v!');
   });
 
   it('over the bytes of bodies at once: 429; what was held is given back, also by clients that went away', async () => {
