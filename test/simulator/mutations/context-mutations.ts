@@ -44,11 +44,11 @@ export const CONTEXT_MUTATIONS: readonly Mutation[] = [
   },
   {
     ...OF_WRITES,
-    name: "a write's context covers the members that others have added",
+    name: "a write's context covers the values and members that others have added",
     find: '!outlivesValue(sibling))',
     replace: '!outlivesValue(sibling)) return context; if (false)',
     features: ['crdts'],
-    checkers: ['data types'],
+    checkers: ['data types', 'acknowledgements'],
     seedsMax: 40,
   },
   {

@@ -92,7 +92,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
     name: 'a removal leaves a sum that has grown since as it was',
     rule: 'crdt-counts-once',
     file: 'core/crdt/apply-operation.js',
-    find: 'this.noteStates(field, current.entries)',
+    find: 'this.noteStates(field, entries)',
     replace: 'undefined',
     checkers: ['data types'],
     seedsMax: 1,
