@@ -228,6 +228,11 @@ export const PRODUCT_FAULTS: readonly NamedRun[] = [
 /** Schedules that failed although the product kept its promises. They test the checkers and the simulator. */
 export const FALSE_ALARMS: readonly NamedRun[] = [
   {
+    name: 'The simulator read a damaged record whose repair included a write, and so made that repair fail.',
+    file: '3948911.json.gz',
+    failsOn: '5b1a6e5e',
+  },
+  {
     name: 'The checker expected an assignment to replace a concurrent one with a later timestamp.',
     file: '249160933.json.gz',
   },

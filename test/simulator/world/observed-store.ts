@@ -1,4 +1,4 @@
-import { StoreError } from '../../../src/contracts/errors.ts';
+import { StoreError, tryStore } from '../../../src/contracts/errors.ts';
 import type {
   Durability,
   MetaChange,
@@ -71,6 +71,7 @@ export class ObservedStore implements Store {
     private readonly observer: StoreObserver,
     private readonly actor: () => Actor | undefined,
     private readonly writeOf: WriteOf,
+    private readonly isKnownAsDamaged: (partition: Partition, key: ObjectKey) => boolean,
   ) {}
 
   get isCold(): boolean {
@@ -125,7 +126,7 @@ export class ObservedStore implements Store {
     this.observer.stored(key);
     const own = dots.filter((dot) => dot.actor === this.actor() && !this.isBack(partition, key, dot, object));
     if (own.length === 0) return this.inner.apply(partition, key, object, dots);
-    const before = this.readable(() => siblingsOf(this.inner.read(partition, key)));
+    const before = this.storedSiblings(partition, key);
     const sequence = this.inner.apply(partition, key, object, dots);
     this.tell(own, partition, key, before, siblingsOf(object), false);
     return sequence;
@@ -137,6 +138,12 @@ export class ObservedStore implements Store {
     if (before?.key !== key) return false;
     const version = siblingsOf(object).find((sibling) => sameDot(sibling.dot, dot))?.version;
     return version === undefined || (before.version !== undefined && Buffer.compare(version, before.version) === 0);
+  }
+
+  /** The repair of a damaged record can include a write of the node, which must not fail because of this read. */
+  private storedSiblings(partition: Partition, key: ObjectKey): readonly Sibling[] {
+    const read = () => this.readable(() => siblingsOf(this.inner.read(partition, key)));
+    return this.isKnownAsDamaged(partition, key) ? (tryStore(read) ?? []) : read();
   }
 
   /** What is watched must not end because of what is on its disk: that is for the node itself to find. */
