@@ -47,9 +47,13 @@ const asSource = ({ file, text }: BrokenFile) => ({
   source: text.replace(/(from ['"]\.[^'"]*)\.js(?=['"])/g, '$1.ts'),
 });
 
-/** The report says which tests have failed, so the exit code is ignored. */
-function runVitest(args: readonly string[], mutant: string): Promise<unknown> {
+/** The report says which tests have failed, so the exit code is ignored. A run that takes too long leaves no report. */
+function runVitest(args: readonly string[], mutant: string): Promise<void> {
   const command = ['node_modules/vitest/vitest.mjs', 'run', '--mode=all', '--bail=1', ...args];
   const options = { cwd: fileURLToPath(ROOT), env: { ...process.env, QUORATE_MUTANT: mutant }, timeout: RUN_MS_MAX };
-  return new Promise((resolve) => execFile(process.execPath, command, options, resolve));
+  return new Promise((resolve, reject) =>
+    execFile(process.execPath, command, options, (error) =>
+      error?.killed ? reject(new Error(`${args[0]} did not end within ${RUN_MS_MAX / 1000} s`)) : resolve(),
+    ),
+  );
 }
