@@ -118,6 +118,8 @@ test('more requests at once than allowed are 429 with Retry-After, while the ope
     '1',
     { code: 'overloaded', retryable: true },
   ]);
+  expect((await http.request('PUT', '/v1/kv/b/k', [], 'value')).status).toBe(429);
+  expect(store.order).toEqual(['get k', 'get k']);
   for (const path of ['/healthz', '/readyz', '/metrics']) expect((await http.request('GET', path)).status).toBe(200);
   store.letGo();
   expect((await Promise.all(served)).map(({ status }) => status)).toEqual([404, 404]);
