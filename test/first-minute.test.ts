@@ -11,6 +11,7 @@ import { isPromised, stepsOf } from './tidy/document-rules.ts';
 
 const ROOT = fileURLToPath(new URL('../', import.meta.url));
 const IDS = ['n1', 'n2', 'n3'];
+const ORDER = 'http://127.0.0.1:8081/v1/kv/orders/1';
 const folder = mkdtempSync(join(tmpdir(), 'quorate-first-'));
 const programs: Program[] = [];
 /**
@@ -55,19 +56,26 @@ it('works as the README says, through the loss of a node and its return', async 
   const cluster = run('start');
   await areReady(cluster, IDS);
 
-  const { commands, files } = stepsOf(readFileSync(join(ROOT, 'README.md'), 'utf8'));
+  const readme = readFileSync(join(ROOT, 'README.md'), 'utf8');
+  const { commands, files } = stepsOf(readme);
   expect(commands.length).toBeGreaterThan(1);
   for (const { code, output = 'no output' } of commands) {
     const printed = sh(code);
     expect(isPromised(output, printed), `${code}\nprinted:\n${printed}`).toBe(true);
   }
   expect(sh('curl -s http://127.0.0.1:8081/v1/kv/carts/42')).toContain('"code":"not-found"');
+
+  sh(/`(kill -9 [^`]+)`/.exec(readme)?.[1] ?? 'false');
   await cluster.until(/n3 was ended by SIGKILL/);
+  await expect.poll(() => sh(`curl -s ${ORDER}?r=3`), { timeout: 20_000 }).toContain('"code":"quorum-impossible"');
+  expect(JSON.parse(sh(`curl -s -X PUT ${ORDER}?w=3 -d lost`))).toMatchObject({ status: 503, outcome: 'not_applied' });
+  expect(sh(`curl -sf ${ORDER}`)).toBe('paid');
+  sh(`curl -sf -X PUT ${ORDER}?w=2 -d packed`);
 
   const returned = run('start', '--node', 'n3');
   await areReady(returned, ['n3']);
-  expect(sh('curl -sf http://127.0.0.1:8083/v1/kv/orders/1')).toBe('paid');
-  sh('curl -sf --retry 5 -X PUT "http://127.0.0.1:8081/v1/kv/orders/1?w=3" -d shipped');
+  expect(sh('curl -sf http://127.0.0.1:8083/v1/kv/orders/1')).toBe('packed');
+  sh(`curl -sf --retry 5 -X PUT ${ORDER}?w=3 -d shipped`);
 
   mkdirSync(join(folder, 'node_modules'));
   symlinkSync(ROOT, join(folder, 'node_modules/quorate'));
