@@ -65,9 +65,11 @@ function ratioIn({ cells, ratio }: Row): Ratio | undefined {
 /** An interval around 1 that is wider than this factor shows neither a difference, nor that there is none. */
 const INTERVAL_MAX = 2;
 
-function showsSomething(row: Row): boolean {
-  const ratio = ratioIn(row);
-  return ratio !== undefined && (ratio.low > 1 || ratio.high < 1 || ratio.high <= INTERVAL_MAX * ratio.low);
+/** Judges the interval as it is printed: 1.05 to 3.9 reads as 1–4. */
+export function showsSomething(ratio: Ratio | undefined): boolean {
+  if (ratio === undefined) return false;
+  const [low = 1, high = 1] = rangeText([ratio.low, ratio.high]).replaceAll(',', '').split('–').map(Number);
+  return low > 1 || high < 1 || ratio.high <= INTERVAL_MAX * ratio.low;
 }
 
 function tableOf(all: readonly Row[], hasRanges: boolean): Table {
@@ -84,9 +86,10 @@ export const summaryTable = (report: EtcdReport): Table => tableOf(mainRows(repo
 /** For the README. */
 export function etcdHeadline(report: EtcdReport): string {
   const { machine } = report;
+  const rows = mainRows(report).filter((row) => showsSomething(ratioIn(row)));
   return [
     `Three nodes of each store share ${plural(machine.cores, 'core')} with their clients, and use majorities:`,
-    markdownTable(tableOf(mainRows(report).filter(showsSomething), false)),
+    markdownTable(tableOf(rows, false)),
     ...(isBusy(machine) ? ['**Other programs kept the machine busy, so these figures are unreliable.**'] : []),
   ].join('\n\n');
 }
