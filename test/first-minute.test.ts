@@ -74,7 +74,7 @@ it('works as the README says, through the loss of a node and its return', async 
 
   const returned = run('start', '--node', 'n3');
   await areReady(returned, ['n3']);
-  expect(sh('curl -sf http://127.0.0.1:8083/v1/kv/orders/1')).toBe('packed');
+  await expect.poll(() => sh('curl -s http://127.0.0.1:8083/v1/kv/orders/1?r=1'), { timeout: 20_000 }).toBe('packed');
   sh(`curl -sf --retry 5 -X PUT ${ORDER}?w=3 -d shipped`);
 
   mkdirSync(join(folder, 'node_modules'));

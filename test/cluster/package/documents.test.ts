@@ -1,7 +1,7 @@
 /**
  * Every `sh` block of docs/, pasted page by page into a shell beside the packaged cluster, and what it must print.
  * `shell` blocks are for other machines, or do not end: they are tried by hand before a release.
- * The README and the tour kill nodes, so `first-minute.test.ts` and `tour.test.ts` run them on clusters of their own.
+ * `first-minute.test.ts` and `tour.test.ts` run the README and the tour on clusters of their own, and kill nodes.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
