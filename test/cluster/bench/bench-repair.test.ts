@@ -47,20 +47,21 @@ describe.concurrent('the benchmark of repair', () => {
     expect((await results('deletes')).deletion).toMatchObject({ keys: KEYS, left });
   });
 
-  it('tells how clients fare while copies move to a node that joins, and away from one that leaves', async () => {
-    const latency = { putP99Ms: expect.any(Number), getP99Ms: expect.any(Number), errors: 0 };
-    const move = { calm: latency, busy: latency, seconds: expect.any(Number) };
-    const { moves } = await resultsOf('rebalance', '--pairs', '1');
-    expect(moves).toMatchObject([
-      { kind: 'join', ...move },
-      { kind: 'leave', ...move },
-    ]);
-    expect(moves).toSatisfy((all: readonly { readonly keys: number }[]) => all.every(({ keys }) => keys > KEYS / 2));
-  });
-
   it('refuses a part that it does not have', async () => {
     const { code, stderr } = await new BenchProgram('bench/run.js', ['repair', '--part', 'all']).finish();
     expect(code).toBe(1);
     expect(stderr).toContain('--part all: there are at-rest,');
   });
+});
+
+// It runs alone, because no request may fail, and requests time out if too many nodes share the processors.
+it('the benchmark of rebalancing tells how clients fare while a node joins, and while one leaves', async () => {
+  const latency = { putP99Ms: expect.any(Number), getP99Ms: expect.any(Number), errors: 0 };
+  const move = { calm: latency, busy: latency, seconds: expect.any(Number) };
+  const { moves } = await resultsOf('rebalance', '--pairs', '1');
+  expect(moves).toMatchObject([
+    { kind: 'join', ...move },
+    { kind: 'leave', ...move },
+  ]);
+  expect(moves).toSatisfy((all: readonly { readonly keys: number }[]) => all.every(({ keys }) => keys > KEYS / 2));
 });
