@@ -74,6 +74,15 @@ describe('the command', () => {
     expect((await pages())[1]).toContain(row);
   });
 
+  it('leaves out YCSB C, whose plain reads stand in the comparison with etcd', async () => {
+    const series = ['YCSB B', 'YCSB C'].map((workload) => aRate(900, { section: 'ycsb', workload }));
+    await writeFile(join(root, 'docs/inside/results.md'), EMPTY + markersOf('ycsb').join(''));
+    await writeReport(results, REPORT);
+    await writeReport(join(root, 'ycsb.json'), aReport({ series }));
+    await update(false);
+    expect((await pages())[1]?.match(/YCSB \w/g)).toEqual(['YCSB B']);
+  });
+
   it('writes the plot, and notices when it is missing', async () => {
     const plot = join(root, 'docs', 'bad-node.svg');
     await writeReport(results, REPORT);

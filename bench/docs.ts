@@ -8,7 +8,7 @@ import { etcdHeadline, etcdSection } from './etcd/text.ts';
 import { quorumsPlot } from './quorums/plot.ts';
 import { quorumsReport } from './quorums/report.ts';
 import { problemsOf, quorumsSection } from './quorums/text.ts';
-import type { BenchReport, Machine } from './report/bench-report.ts';
+import type { BenchReport, Machine, Series } from './report/bench-report.ts';
 import { longRunsTable, readLongRuns, releaseOfClone } from './report/long-runs.ts';
 import { BUSY_SHARE_MAX, isBusy } from './report/method.ts';
 import { parseAs, readReport } from './report/report-file.ts';
@@ -65,9 +65,7 @@ export async function updateDocs(options: DocsOptions, say: (text: string) => vo
   await update(join(inside, 'evidence.md'), runs, longRunsTable(readLongRuns(runs), releaseOfClone()));
   if ((await readFile(figures, 'utf8')).includes(markersOf('bench')[0])) {
     const report = await publishable(results, 'main');
-    // etcd has a section of its own.
-    const series = report.series.filter(({ target }) => !target.startsWith('etcd'));
-    await update(figures, results, resultsSection({ ...report, series }, linkTo(results)));
+    await update(figures, results, resultsSection(report, linkTo(results)));
   }
   const etcd = join(dirname(results), 'etcd.json');
   if (existsSync(etcd)) {
@@ -101,10 +99,13 @@ export async function updateDocs(options: DocsOptions, say: (text: string) => vo
   return code;
 }
 
+/** The section on etcd has etcd's figures, and Quorate's for plain reads, which are all that YCSB C sends. */
+const isInEtcdSection = ({ target, workload }: Series): boolean => target.startsWith('etcd') || workload === 'YCSB C';
+
 async function publishable(file: string, part: PublishedPart): Promise<BenchReport> {
   const report = await readReport(file);
   expectNoReason(file, reasonToDistrust(report.machine) ?? reasonToRefuse(report, part));
-  return report;
+  return { ...report, series: report.series.filter((series) => !isInEtcdSection(series)) };
 }
 
 function expectRuns(file: string, setups: readonly (readonly unknown[])[]): void {
