@@ -8,7 +8,7 @@ import { etcdHeadline, etcdSection } from './etcd/text.ts';
 import { quorumsPlot } from './quorums/plot.ts';
 import { quorumsReport } from './quorums/report.ts';
 import { problemsOf, quorumsSection } from './quorums/text.ts';
-import type { BenchReport, Machine, Series } from './report/bench-report.ts';
+import type { BenchReport, Machine } from './report/bench-report.ts';
 import { longRunsTable, readLongRuns, releaseOfClone } from './report/long-runs.ts';
 import { BUSY_SHARE_MAX, isBusy } from './report/method.ts';
 import { parseAs, readReport } from './report/report-file.ts';
@@ -65,7 +65,9 @@ export async function updateDocs(options: DocsOptions, say: (text: string) => vo
   await update(join(inside, 'evidence.md'), runs, longRunsTable(readLongRuns(runs), releaseOfClone()));
   if ((await readFile(figures, 'utf8')).includes(markersOf('bench')[0])) {
     const report = await publishable(results, 'main');
-    await update(figures, results, resultsSection(report, linkTo(results)));
+    // etcd has a section of its own.
+    const series = report.series.filter(({ target }) => !target.startsWith('etcd'));
+    await update(figures, results, resultsSection({ ...report, series }, linkTo(results)));
   }
   const etcd = join(dirname(results), 'etcd.json');
   if (existsSync(etcd)) {
@@ -78,7 +80,10 @@ export async function updateDocs(options: DocsOptions, say: (text: string) => vo
     const file = join(dirname(results), `${name}.json`);
     if (!existsSync(file)) continue;
     const part = name === 'timeline' ? 'workload' : name;
-    await update(figures, file, resultsSection(await publishable(file, part), linkTo(file), part), name);
+    const report = await publishable(file, part);
+    // YCSB C sends only plain reads, whose rate stands in the section on etcd.
+    const series = report.series.filter(({ workload }) => workload !== 'YCSB C');
+    await update(figures, file, resultsSection({ ...report, series }, linkTo(file), part), name);
   }
   if (existsSync(badNode)) {
     const reports = await readBadNodeReports(badNode);
@@ -99,13 +104,10 @@ export async function updateDocs(options: DocsOptions, say: (text: string) => vo
   return code;
 }
 
-/** The section on etcd has etcd's figures, and Quorate's for plain reads, which are all that YCSB C sends. */
-const isInEtcdSection = ({ target, workload }: Series): boolean => target.startsWith('etcd') || workload === 'YCSB C';
-
 async function publishable(file: string, part: PublishedPart): Promise<BenchReport> {
   const report = await readReport(file);
   expectNoReason(file, reasonToDistrust(report.machine) ?? reasonToRefuse(report, part));
-  return { ...report, series: report.series.filter((series) => !isInEtcdSection(series)) };
+  return report;
 }
 
 function expectRuns(file: string, setups: readonly (readonly unknown[])[]): void {
