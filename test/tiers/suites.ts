@@ -53,7 +53,9 @@ export const SUITES: readonly Suite[] = [
     name: 'simulations',
     tier: 'gate',
     paths: [
-      ...inFolder('simulator/runs', 'data-centres.', 'false-alarms.', 'mutations.', 'one-client.'),
+      ...inFolder('simulator/runs', 'data-centres.', 'false-alarms.', 'mutations.', 'one-client.', 'ordinary-seeds.'),
+      'src/features/linearizable/paxos/paxos-random.',
+      'src/storage/keys/flipped-keys.',
       'test/simulator/command.',
       'test/costs/outage-costs.',
     ],
