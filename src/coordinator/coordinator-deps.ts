@@ -6,7 +6,6 @@ import type { HedgeDelay } from '../core/hedging/hedge-delay.ts';
 import type { NodeId, ObjectKey, Partition } from '../core/ids.ts';
 import type { FailureDetector } from '../membership/failure-detection/failure-detector.ts';
 import type { PeerClocks } from '../membership/failure-detection/peer-clocks.ts';
-import type { DataFolder } from '../membership/joining/data-folder.ts';
 import type { UpgradeObstacle } from '../membership/joining/skipped-release.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { PropertySync } from '../membership/property-sync.ts';
@@ -33,8 +32,6 @@ export interface ClusterDeps {
   readonly currentView: () => MembershipView | undefined;
   readonly noViewReason: () => string;
   readonly upgradeObstacle: () => UpgradeObstacle | undefined;
-  /** Whether this node may store and send what the previous release cannot read. */
-  readonly folder: Pick<DataFolder, 'hasLatestFormat'>;
   readonly partitionOf: (key: ObjectKey) => Partition;
   /** The MAC of context tokens under the cluster's secret. */
   readonly tokenMac: (view: MembershipView) => TokenMac;

@@ -94,7 +94,6 @@ export class Membership {
       leader: () => this.leader,
       voters: () => this.metadata?.voters ?? [],
       isStarting: () => !this.proposals.hasSession && !this.properties.isInformed,
-      hasLatestFormat: () => this.folder.hasLatestFormat,
       waitForEpoch: (epoch, withinMs) => this.waitForEpoch(epoch, withinMs),
       onFetched: () => this.current && this.setView(this.current.state),
     });
@@ -122,7 +121,7 @@ export class Membership {
     return this.options.logger;
   }
 
-  get folder(): Pick<DataFolder, 'format' | 'hasLatestFormat' | 'onUpgradedPeer'> {
+  get folder(): Pick<DataFolder, 'format' | 'hasFormat' | 'onUpgradedPeer'> {
     return this.groupMembership.folder;
   }
 
@@ -230,7 +229,7 @@ export class Membership {
   /** The first release with which the peer would work with this node. Undefined if it does, or is unreachable. */
   releaseNeededBy(peer: NodeId): string | undefined {
     if (!this.tooOld.has(peer)) return undefined;
-    return this.folder.hasLatestFormat ? LATEST_FORMAT_FROM.release : RELEASE_MIN;
+    return this.folder.hasFormat(LATEST_FORMAT_FROM.format) ? LATEST_FORMAT_FROM.release : RELEASE_MIN;
   }
 
   timedOut(peer: NodeId, waitedMs: number): void {

@@ -73,7 +73,6 @@ export interface PropertySyncDeps {
   readonly voters: () => readonly NodeId[];
   /** Whether this node may have forgotten changes that it had applied before its start. */
   readonly isStarting: () => boolean;
-  readonly hasLatestFormat: () => boolean;
   readonly waitForEpoch: (epoch: Epoch, withinMs: number) => Promise<void>;
   /** Called when the result of {@link PropertySync.overlay} has changed. */
   readonly onFetched: () => void;
@@ -126,7 +125,7 @@ export class PropertySync {
         ofAll ? this.confirmAtMembers(calls, epoch) : [],
       ]);
       const confirmed = this.epoch >= epoch ? [this.deps.self, ...others] : others;
-      request.reply(this.deps.hasLatestFormat() ? pack(confirmed) : new Uint8Array(0));
+      request.reply(pack(confirmed));
     });
   }
 
@@ -164,7 +163,7 @@ export class PropertySync {
    * have it. Errors: deadline-exceeded.
    */
   async confirmChange(withinMs: number): Promise<readonly NodeId[]> {
-    const { clock, detector, hasLatestFormat } = this.deps;
+    const { clock, detector } = this.deps;
     const [epoch, endMs] = [this.deps.state()?.epoch ?? 0, clock.monotonicMs() + withinMs];
     const confirming = this.confirmAtLeader();
     if (!(await endsWithin(clock, withinMs, confirming, { countsPauses: true }))) {
@@ -174,8 +173,8 @@ export class PropertySync {
     }
     const confirmed = await confirming;
     const unconfirmed = this.otherMembers.filter((id) => !confirmed.includes(id));
-    if (hasLatestFormat() && confirmed.length > 0) return unconfirmed;
-    // The leader has not replied, or replies name nobody yet. Unless this node asks, it has to name healthy members too.
+    if (confirmed.length > 0) return unconfirmed;
+    // The leader has not replied, or has named nobody. Unless this node asks, it has to name healthy members too.
     const nowMs = clock.monotonicMs();
     const askMs = Math.floor(Math.min(APPLY_MS, (endMs - nowMs) / 2));
     const hasChange = await Promise.all(

@@ -6,10 +6,10 @@
  */
 
 /** Incremented with every release. Two nodes use the highest version that both support. */
-export const PROTOCOL_VERSION = 22;
+export const PROTOCOL_VERSION = 23;
 /** The lowest version that this release still supports, for rolling upgrades. */
-export const PROTOCOL_VERSION_MIN = 21;
+export const PROTOCOL_VERSION_MIN = 22;
 /** The first release with {@link PROTOCOL_VERSION_MIN}. Earlier ones must be upgraded to it first. */
-export const RELEASE_MIN = '0.10.0';
-/** The first version, and its release, that reads the latest folder format. A node with that format rejects others. */
-export const LATEST_FORMAT_FROM = { least: 22, release: '0.11.0' } as const;
+export const RELEASE_MIN = '0.11.0';
+/** The latest folder format, and the first version and release that read it. A node with that format rejects others. */
+export const LATEST_FORMAT_FROM = { format: 8, least: 22, release: '0.11.0' } as const;

@@ -138,7 +138,7 @@ export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize
     receipts: opened?.receipts,
     sums: opened?.sums,
     timestamp: undefined,
-    raisedAbove: undefined,
+    isTimestampFinal: false,
     isUnchecked: false,
     attempt: attemptOf(request),
     rank: opened && rankOf(request, opened.timestamp, isLww),

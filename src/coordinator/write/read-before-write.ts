@@ -94,21 +94,19 @@ export function withSummary(
 
 /**
  * An operation or delete with an `Idempotency-Key`, after a read that has not found its receipt. Other writes stay as
- * they are. Until all members are upgraded, a summary may omit timestamps, so the replica must still raise an operation
- * above the entries that the read has covered.
+ * they are.
  */
 export function withReceiptMissing(
   { policy, view, arrivedAt }: Pick<WriteTask, 'policy' | 'view' | 'arrivedAt'>,
   write: WriteToStore,
   summary: KeySummary,
   majorityZone: string | undefined,
-  areAllUpgraded: boolean,
 ): WriteToStore {
   if (!policy.readsForReceipt && !(policy.mayBeRetry && write.change.kind === 'delete')) return write;
   const isUnchecked = majorityZone !== ALL_ZONES || isBelowMajority(write.w, view.state.n);
   if (!policy.readsForReceipt) return withFields(write, { isUnchecked });
   const timestamp = finalTimestamp(arrivedAt, summary, majorityZone !== undefined);
-  return withFields(write, { isUnchecked, timestamp, raisedAbove: areAllUpgraded ? EMPTY_DOTS : summary.context });
+  return withFields(write, { isUnchecked, timestamp, isTimestampFinal: true });
 }
 
 /**

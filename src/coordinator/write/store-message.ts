@@ -33,15 +33,11 @@ const ATTEMPT_SHIFT = 3;
 const TWO_BITS = 3;
 const IS_UNCHECKED = 32;
 
-/**
- * `withAttempt`: only since folder format 8. Without it, every write passes for a checked first attempt, so the node
- * that forwards an operation must read for its receipt itself.
- */
-export function writeStoreRequest(out: ByteWriter, { write, mode }: StoreMessage, withAttempt: boolean): void {
+export function writeStoreRequest(out: ByteWriter, { write, mode }: StoreMessage): void {
   const { epoch, timestamp = NO_TIMESTAMP, rank = NO_TIMESTAMP, majorityZone = '', isBlind = false } = write;
   const attempt =
     (ATTEMPT_KINDS.indexOf(write.attempt ?? 'unknown') << ATTEMPT_SHIFT) | (write.isUnchecked ? IS_UNCHECKED : 0);
-  out.varint(epoch).u8((withAttempt ? attempt : 0) | (STORE_MODES.indexOf(mode) << MODE_SHIFT) | Number(isBlind));
+  out.varint(epoch).u8(attempt | (STORE_MODES.indexOf(mode) << MODE_SHIFT) | Number(isBlind));
   writeForwardedWrite(out.varint(timestamp).varint(rank).string(majorityZone), write);
 }
 

@@ -62,7 +62,7 @@ const storeChannel = (deps: RefreshDeps, channels: WriteChannels): ChannelOf<'st
     checkInTime(deps, timeoutMs);
     storeWhenCurrent(deps, channels, message, timeoutMs, listener);
   },
-  encode: (out, message) => writeStoreRequest(out, message, deps.folder.hasLatestFormat),
+  encode: writeStoreRequest,
   call: (to, body, timeoutMs, done, { isBatched }) =>
     deps.batched.store[isBatched ? 'call' : 'callAlone'](to, body, timeoutMs, done),
   decode: (body, { view }) => readStoreReply(body, view),

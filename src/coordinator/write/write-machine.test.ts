@@ -56,7 +56,6 @@ class Put {
       {
         self,
         plans,
-        folder: { hasLatestFormat: true },
         hlc: { next: () => OWN_TIMESTAMP },
         summaries: { timestampAfter: () => OWN_TIMESTAMP },
         unique: () => 'name',

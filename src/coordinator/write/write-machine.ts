@@ -7,7 +7,6 @@ import type { NodeId } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
 import { requiredBy } from '../../core/quorum/quorum-spec.ts';
 import { ALL_ZONES } from '../../core/versions/version.ts';
-import type { DataFolder } from '../../membership/joining/data-folder.ts';
 import type { HybridClock } from '../../replica/hybrid-clock.ts';
 import type { KeySummaries } from '../../replica/messages/key-summaries.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
@@ -33,7 +32,6 @@ export interface WriteQueries {
   readonly self: NodeId;
   readonly plans: Pick<RequestPlans, 'plan'>;
   readonly hlc: Pick<HybridClock, 'next'>;
-  readonly folder: Pick<DataFolder, 'hasLatestFormat'>;
   readonly summaries: Pick<KeySummaries, 'timestampAfter'>;
   /** Returns a text that no node has returned before. */
   readonly unique: () => string;
@@ -123,10 +121,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   }
 
   private start(): WriteEffects {
-    const { policy, write } = this.task;
-    // An owner with the previous release does not read for a forwarded operation.
-    const readsForOwner = policy.readsForReceipt && write.attempt !== 'first' && !this.queries.folder.hasLatestFormat;
-    return policy.readsFirst || readsForOwner ? this.readSummaries('reading') : this.store('tentative');
+    return this.task.policy.readsFirst ? this.readSummaries('reading') : this.store('tentative');
   }
 
   private onReply({ from, message, reply, ms }: Replied<WriteMessage, WriteReply>): WriteEffects {
@@ -237,7 +232,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     const { policy, isLww } = this.task;
     if (isLocal) return this.unconfirmedReplies > 1;
     if (this.unconfirmedReplies === 0 || !policy.mayBeRetry) return false;
-    return !this.queries.folder.hasLatestFormat || !policyOf(this.write, isLww).readsForReceipt;
+    return !policyOf(this.write, isLww).readsForReceipt;
   }
 
   private confirm(): WriteEffects {
@@ -266,10 +261,10 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
    * timestamp of each copy is that of its coordinator's read.
    */
   private adopt(summary: KeySummary, majorityZone: string | undefined): void {
-    const { task, attempts, queries } = this;
+    const { task, attempts } = this;
     const read = withSummary(task, summary, majorityZone);
     const write = attempts.mayHaveStored ? withFields(this.write, { receipts: read.receipts }) : read;
-    this.write = withReceiptMissing(task, write, summary, majorityZone, queries.folder.hasLatestFormat);
+    this.write = withReceiptMissing(task, write, summary, majorityZone);
     this.hasRead = true;
   }
 
@@ -325,8 +320,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   private forwarded(): WriteToStore {
     const { write, queries } = this;
     const { policy, arrivedAt, readAt = NO_TIMESTAMP, timeoutMs } = this.task;
-    if (policy.readsForReceipt && queries.folder.hasLatestFormat)
-      return withFields(write, { timestamp: write.timestamp ?? arrivedAt });
+    if (policy.readsForReceipt) return withFields(write, { timestamp: write.timestamp ?? arrivedAt });
     if (!this.isRepeatable) return write;
     // Under LWW, `timestampAfter` may be far in the past. An owner rejects that in a put, but not in an operation.
     if (write.change.kind === 'operate')

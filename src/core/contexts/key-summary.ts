@@ -38,7 +38,7 @@ export function mergeSummaries(a: KeySummary, b: KeySummary): KeySummary {
 const HAS_WRITE = 1;
 const IS_PARTIAL = 2;
 const HAS_FACTS = 4;
-/** Since folder format 8. */
+/** Only for an operation on a CRDT. */
 const HAS_LATEST = 8;
 
 export function writeSummary(out: ByteWriter, summary: KeySummary, withLatest = false): void {

@@ -84,7 +84,7 @@ describe('an entry whose twin is gone', () => {
   });
 
   it.each([
-    ['a receipt of the previous release', { standing: undefined }],
+    ['a receipt from before folder format 8', { standing: undefined }],
     ['the receipt of another operation with the same name', { digest: 1 }],
     ['a receipt that had expired before the entry was written', { expiresMs: 1 }],
   ])('is shown if the twin has %s', (_, fields) => {

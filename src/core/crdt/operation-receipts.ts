@@ -8,8 +8,8 @@ import { type OperationReceipt, type ReceiptFields, ReceiptList } from './receip
 export interface NewReceipt extends Pick<OperationReceipt, 'fingerprint' | 'digest'> {
   readonly expiresMs: number;
   /**
-   * What it says for the hiding of duplicate entries, since folder format 8. Undefined: nothing. `unchecked`: the write
-   * may be the late duplicate of an acknowledged one, since it has not read or does not wait for a majority.
+   * What it says for the hiding of duplicate entries. Undefined: nothing, as before folder format 8. `unchecked`: the
+   * write may be the late duplicate of an acknowledged one, since it has not read or does not wait for a majority.
    */
   readonly standing?: 'checked' | 'unchecked' | undefined;
 }

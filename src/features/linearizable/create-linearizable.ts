@@ -27,7 +27,7 @@ import type { CollectionValues, LinearizableDeps } from './requests/requests.ts'
 
 interface Deps
   extends CoordinatorDeps,
-    Pick<LinearizableDeps, 'versions' | 'valueBytes' | 'readUpdate' | 'checksum32' | 'folder'> {
+    Pick<LinearizableDeps, 'versions' | 'valueBytes' | 'readUpdate' | 'checksum32'> {
   readonly logger: Logger;
   readonly onFatal: (error: Error) => void;
   /** Pages are stored on the same quorums as versions, so collections need to know the acceptors. */

@@ -50,9 +50,9 @@ describe('the identity of a data folder', () => {
 
   it('keeps a node from starting with a folder of a later format, and says which release it needs', async () => {
     const disk = await openTestStore();
-    const identity = { ...expected, format: 9, readFrom: '0.12.0', store: 's' };
+    const identity = { ...expected, format: 9, readFrom: '0.13.0', store: 's' };
     disk.store.applyMeta([{ key: 'identity', value: pack(identity) }]);
-    const message = expect.stringContaining('install release 0.12.0 or a later one');
+    const message = expect.stringContaining('install release 0.13.0 or a later one');
     await expect(claimed(disk)).rejects.toMatchObject({ exitCode: 2, message });
   });
 });
@@ -95,23 +95,15 @@ describe('the format of a data folder', () => {
     expect(formatOn(disk)).toBe(5);
   });
 
-  it.each([2, 3, 4, 5, 6])('goes from %i to 7 beside the previous release, and never back', async (format) => {
+  it.each([2, 3, 4, 5, 6, 7])('goes from %i to 8 beside the previous release, and never back', async (format) => {
     const formatWith = await inFormat(format);
-    expect([formatWith(now, before, before), formatWith(now, before, tooOld)]).toEqual([7, 7]);
+    expect([formatWith(now, before, before), formatWith(now, before, tooOld)]).toEqual([8, 8]);
   });
 
-  it.each([5, 6, 7])(
-    'goes from %i to 8 once every member has started with this release, and never back',
-    async (format) => {
-      const formatWith = await inFormat(format);
-      expect([before, 0, now, before].map((last) => formatWith(now, now, last))).toEqual([7, 7, 8, 8]);
-    },
-  );
-
-  it.each([2, 3, 4, 5, 6])('stays %i until this release may write: before, the node can return', async (format) => {
+  it.each([2, 3, 4, 5, 6, 7])('stays %i until this release may write: before, the node can return', async (format) => {
     const formatWith = await inFormat(format);
     expect([formatWith(tooOld, tooOld, tooOld), formatWith(now, before, tooOld)]).toEqual([format, format]);
-    expect(formatWith(now, now, tooOld)).toBe(7);
+    expect(formatWith(now, now, tooOld)).toBe(8);
   });
 });
 

@@ -3,7 +3,6 @@ import { FatalError } from '../../contracts/errors.ts';
 import type { MetaChange, Random, Store } from '../../contracts/ports.ts';
 import type { ClusterIdentity } from '../../core/cluster/cluster-identity.ts';
 import type { Addresses, ClusterState, Member } from '../../core/cluster/cluster-state.ts';
-import { membersBefore } from '../../core/cluster/member-status.ts';
 import type { LogIndex, MemberNumber, NodeId } from '../../core/ids.ts';
 import { LATEST_FORMAT_FROM, PROTOCOL_VERSION } from '../../rpc/protocol.ts';
 import { recordIn } from '../raft-group/command-codec.ts';
@@ -13,11 +12,13 @@ import { upgradeObstacle } from './skipped-release.ts';
 /** The format of new folders, and the first release that reads it. Earlier ones reject the folder. */
 const FORMAT = { format: 5, readFrom: '0.6.0' } as const;
 /** The format of a folder whose node may write: see {@link DataFolder.raiseFormat}. */
-const WRITABLE_FORMAT = { format: 7, readFrom: '0.10.0' } as const;
-/** The format once every member has started with this release: see {@link DataFolder.hasLatestFormat}. */
-const LATEST_FORMAT = { format: 8, readFrom: LATEST_FORMAT_FROM.release } as const;
-/** The formats that messages announce. A node of the previous release has 6 until all members have started with it. */
-const ANNOUNCED_FORMATS = [{ format: 6, readFrom: '0.8.0' }, WRITABLE_FORMAT, LATEST_FORMAT] as const;
+const WRITABLE_FORMAT = { format: 8, readFrom: '0.11.0' } as const;
+/** The formats that messages announce. The previous release has 6 or 7 until all members have started with it. */
+const ANNOUNCED_FORMATS = [
+  { format: 6, readFrom: '0.8.0' },
+  { format: 7, readFrom: '0.10.0' },
+  WRITABLE_FORMAT,
+] as const;
 /** Legacy: earlier formats store tombstones with values. Can go when folders before format 4 need not open. */
 const FIRST_WITH_TOMBSTONES_APART = 4;
 
@@ -141,12 +142,9 @@ export class DataFolder {
     return this.identity?.format ?? FORMAT.format;
   }
 
-  /**
-   * Whether this node may create data of format 8, and send fields that the previous release does not know. That
-   * release then reads neither its folder nor its messages. Once true, it stays true.
-   */
-  get hasLatestFormat(): boolean {
-    return this.format === LATEST_FORMAT.format;
+  /** Whether the folder has this format or a later one. Once true, it stays true. */
+  hasFormat(format: number): boolean {
+    return this.format >= format;
   }
 
   /**
@@ -154,20 +152,20 @@ export class DataFolder {
    * return to its earlier one, with its folder as it was.
    */
   raiseFormat(state: ClusterState): void {
-    if (this.hasLatestFormat) return;
+    if (this.hasFormat(WRITABLE_FORMAT.format)) return;
     const own = state.members.find(({ number }) => number === this.number);
     if (own === undefined || own.protocol < PROTOCOL_VERSION || upgradeObstacle(state) !== undefined) return;
-    this.upgrade(membersBefore(state, LATEST_FORMAT_FROM.least).length === 0 ? LATEST_FORMAT : WRITABLE_FORMAT);
+    this.upgrade(WRITABLE_FORMAT);
   }
 
   /** Call it before a message of an upgraded node is read. A folder without a cluster gets no data, and stays free. */
   onUpgradedPeer(format: number): void {
-    if (this.identity?.clusterId === undefined || this.identity.format >= format) return;
+    if (this.identity?.clusterId === undefined || this.hasFormat(format)) return;
     for (const announced of ANNOUNCED_FORMATS) if (announced.format === format) this.upgrade(announced);
   }
 
   private upgrade(to: StoredFormat): void {
-    if (this.claimed.format >= to.format) return;
+    if (this.hasFormat(to.format)) return;
     this.identity = { ...this.claimed, ...to };
     // No flush is needed: data in the new format follows this record in the log, so it is never durable without it.
     this.deps.store.applyMeta([identityRecord(this.identity)]);
@@ -175,8 +173,8 @@ export class DataFolder {
   }
 
   private useFormat(): void {
-    if (this.claimed.format >= FIRST_WITH_TOMBSTONES_APART) this.deps.store.keepTombstonesApart();
-    if (this.hasLatestFormat) this.deps.onLatestFormat?.();
+    if (this.hasFormat(FIRST_WITH_TOMBSTONES_APART)) this.deps.store.keepTombstonesApart();
+    if (this.hasFormat(LATEST_FORMAT_FROM.format)) this.deps.onLatestFormat?.();
   }
 
   get clusterIdentity(): ClusterIdentity {
@@ -257,7 +255,7 @@ export class DataFolder {
 /** Undefined in a new folder. Errors: FatalError (2) if a later release has written it. */
 export function storedIdentity(store: Pick<Store, 'meta'>): StoreIdentity | undefined {
   const found = recordIn<StoreIdentity>(store, IDENTITY);
-  if (found === undefined || found.format <= LATEST_FORMAT.format) return found;
+  if (found === undefined || found.format <= LATEST_FORMAT_FROM.format) return found;
   const needed = found.readFrom === undefined ? 'a later one' : `release ${found.readFrom} or a later one`;
   throw new FatalError(
     `this release cannot read the data folder, which has format ${found.format}: install ${needed}`,

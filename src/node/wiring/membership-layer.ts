@@ -46,7 +46,6 @@ export function createMembershipLayer(config: ClusterConfig, self: NodeId, ports
     confirmView,
     servingState,
     properties: membership.properties,
-    folder: membership.folder,
     detector,
     catchUp,
   };

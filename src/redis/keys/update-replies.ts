@@ -18,7 +18,7 @@ export function repliesOf({ updated }: WriteResult, count: number): readonly Rep
 
 /**
  * No reply is empty. So an empty one marks the end, and the messages of scripts follow. Last come the steps that scripts
- * have taken, which release 0.10.0 neither writes nor reads.
+ * have taken.
  */
 export function encodeReplies(texts: readonly string[], publications: Uint8Array | undefined, steps = 0): Uint8Array {
   const out = new ByteWriter();

@@ -13,7 +13,6 @@ import { hasCrdtEntries } from '../../core/versions/encoded-version.ts';
 import { LWW_FOREVER } from '../../core/versions/kind.ts';
 import { crdtEntriesIn, statsOf, valuesIn } from '../../core/versions/sibling-stats.ts';
 import type { PeerClocks } from '../../membership/failure-detection/peer-clocks.ts';
-import type { DataFolder } from '../../membership/joining/data-folder.ts';
 import type { ServingState } from '../../membership/serving-state.ts';
 import type { RequestHandler } from '../../rpc/incoming.ts';
 import { defineMethod } from '../../rpc/method.ts';
@@ -120,16 +119,15 @@ export interface SummaryHandlerDeps {
   readonly summaries: KeySummaries;
   readonly servingState: Pick<ServingState, 'mayRead' | 'isCatchingUp' | 'whenReadable'>;
   readonly clock: Clock;
-  readonly folder: Pick<DataFolder, 'hasLatestFormat'>;
 }
 
 /** A node that has just started waits until it may read, since a partial summary would leave the write unchecked. */
-export function summaryHandler({ summaries, servingState, clock, folder }: SummaryHandlerDeps): RequestHandler {
+export function summaryHandler({ summaries, servingState, clock }: SummaryHandlerDeps): RequestHandler {
   const out = new ByteWriter();
   return (body, request) => {
     const asked = readSummaryRequest(body);
     const reply = (): void => {
-      writeSummary(out.reset(), summaries.of(asked), isOperation(asked.purpose) && folder.hasLatestFormat);
+      writeSummary(out.reset(), summaries.of(asked), isOperation(asked.purpose));
       request.reply(out.view());
     };
     if (servingState.mayRead || asked.ofHints || servingState.isCatchingUp(asked.partition)) return reply();

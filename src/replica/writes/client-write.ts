@@ -47,10 +47,10 @@ export interface WriteToStore extends ForwardedWrite {
   /** Default: a new one, later than all siblings. A CRDT operation is raised to just above the key's entries. */
   readonly timestamp?: Timestamp | undefined;
   /**
-   * This node has read the key for a CRDT operation, which is then raised only above the entries with these dots. It is
-   * never sent to another node.
+   * This node has read the key for a CRDT operation, whose timestamp is then raised no further (rule final-timestamps).
+   * It is never sent to another node.
    */
-  readonly raisedAbove?: DotSet | undefined;
+  readonly isTimestampFinal?: boolean | undefined;
   /**
    * The write has an `Idempotency-Key`, and has read, but not a majority of all owners, or does not wait for one. It
    * may then be the late duplicate of an acknowledged write.

@@ -32,7 +32,6 @@ import { lastTimestamp, visible } from '../../core/reduction/reduction.ts';
 import { hasCrdtEntries, isTombstone } from '../../core/versions/encoded-version.ts';
 import { statsOf } from '../../core/versions/sibling-stats.ts';
 import type { CrdtType } from '../../core/versions/version.ts';
-import type { DataFolder } from '../../membership/joining/data-folder.ts';
 import type { HybridClock } from '../hybrid-clock.ts';
 import type { ClientWrite, FirstAttempt, MayContinue, NewWrite } from './client-write.ts';
 
@@ -42,8 +41,6 @@ export interface CrdtOperationsDeps {
   /** 0..2^64-1. */
   readonly hash64: (text: string) => bigint;
   readonly lwwUntil: (key: ObjectKey) => Timestamp;
-  /** Receipts get what the previous release cannot read only if this says so. Default: never. */
-  readonly folder?: Pick<DataFolder, 'hasLatestFormat'>;
   /** How long an operation is recognised by its `Idempotency-Key`. */
   readonly receiptMs: number;
   /** The size limit of a key. */
@@ -117,15 +114,14 @@ export class CrdtOperations {
   }
 
   private newReceipt(write: ClientWrite, timestamp: Timestamp, nowMs: number): NewReceipt | undefined {
-    const { receiptMs, folder } = this.deps;
+    const { receiptMs } = this.deps;
     if (write.idempotencyKey === undefined) return undefined;
     const neededUntilMs = expiryTimeMs(timestamp, nowMs, receiptMs);
-    const standing = write.isUnchecked ? 'unchecked' : 'checked';
     return {
       fingerprint: this.fingerprint(write.idempotencyKey),
       digest: this.digest(write),
       expiresMs: Math.ceil(neededUntilMs / RECEIPT_EXPIRY_STEP_MS) * RECEIPT_EXPIRY_STEP_MS,
-      standing: folder?.hasLatestFormat ? standing : undefined,
+      standing: write.isUnchecked ? 'unchecked' : 'checked',
     };
   }
 
@@ -136,7 +132,7 @@ export class CrdtOperations {
     if (!write.isUnchecked || dot === undefined || !hasCrdtEntries(container.siblings)) return deleted;
     const nowMs = Math.floor(this.deps.nowMs());
     const receipt = this.newReceipt(write, timestamp, nowMs);
-    if (receipt?.standing === undefined) return deleted;
+    if (receipt === undefined) return deleted;
     const receipted = { dot, dots: dots.length, timestamp, nowMs, receipt };
     const { version, replaced } = pageWith(receiptPagesIn(stored.siblings), receipted, [UNCHECKED_FIELDS]);
     const page = { dot: { ...dot, counter: dot.counter + dots.length }, version };
@@ -244,7 +240,6 @@ function wrongType(current: readonly ValueType[], requested: ValueType): StoreEr
 }
 
 /** An operation follows all entries that it finds. After a read, it follows none that is newer (rule final-timestamps). */
-function latestToFollow({ raisedAbove }: ClientWrite, siblings: Siblings, affected?: AffectedEntries): Timestamp {
-  if (raisedAbove === undefined) return affected?.lastTimestamp ?? lastTimestamp(siblings);
-  return raisedAbove.length === 0 ? NO_TIMESTAMP : lastTimestamp(siblingsIn(siblings, raisedAbove));
+function latestToFollow(write: ClientWrite, siblings: Siblings, affected?: AffectedEntries): Timestamp {
+  return write.isTimestampFinal ? NO_TIMESTAMP : (affected?.lastTimestamp ?? lastTimestamp(siblings));
 }

@@ -140,7 +140,7 @@ export class NewVersions {
   receiptFor(write: ClientWrite, dot: Dot, timestamp: Timestamp): EncodedReceipt | undefined {
     const { idempotencyKey, attempt } = write;
     if (idempotencyKey === undefined) return undefined;
-    const isRetry = attempt === 'retry' && this.deps.folder?.hasLatestFormat === true;
+    const isRetry = attempt === 'retry';
     return EncodedReceipt.of({ idempotencyKey, tag: this.digest(write), isRetry, dot, timestamp });
   }
 

@@ -111,7 +111,7 @@ describe('a node that returns to the release before', () => {
     await expect.poll(() => contents('n1'), { timeout: 60_000 }).toEqual(before);
   });
 
-  it('cannot do so after the last upgrade, and increments keep their sums throughout', async () => {
+  it('can do so even after the last upgrade, and increments keep their sums throughout', async () => {
     await restart('n1');
     expect([await draw(cluster, 'n3', 'a'), await draw(cluster, 'n1', 'b'), await draw(cluster, 'n2', 'a')]).toEqual([
       1, 2, 1,
@@ -120,21 +120,26 @@ describe('a node that returns to the release before', () => {
     await write('new');
     expect([await draw(cluster, 'n1', 'c'), await draw(cluster, 'n2', 'd')]).toEqual([3, 4]);
     const before = await contents('n1');
-    await cluster.kill(['n1'], 'SIGTERM');
-    const refused = await cluster.end(cluster.launch('n1', cluster.file, released));
-    expect(refused).toMatchObject({ code: 2, stderr: expect.stringContaining('format 8: install release 0.11.0') });
-    await cluster.start(['n1']);
+    await restart('n1', released);
     expect(await contents('n1')).toEqual(before);
     expect([await draw(cluster, 'n1', 'c'), await draw(cluster, 'n1', 'a')]).toEqual([3, 1]);
   });
 
-  it('is then rejected with an empty folder too', async () => {
-    await cluster.kill(['n1'], 'SIGTERM');
-    cluster.wipe('n1');
-    cluster.launch('n1', cluster.file, released);
-    const health = async () =>
-      (await cluster.end(cluster.run(['status', '--url', cluster.url('n2')]))).stdout.toString();
-    await expect.poll(health, { timeout: 30_000 }).toContain('n1 runs a release before 0.11.0');
+  it('reads and overwrites a key with more receipts of retries than it keeps itself', async () => {
+    const retry = (id: string, body: string) =>
+      ask(id, 'kv/named/busy?w=all', {
+        method: 'PUT',
+        body,
+        headers: { 'Idempotency-Key': body, 'Idempotency-Age': '5' },
+      });
+    const shown = async () => String((await ask('n1', 'kv/named/busy?r=all')).body);
+    await restart('n1');
+    for (let i = 0; i < 40; i++) await retry('n2', `v${i}`);
+    await restart('n1', released);
+    await retry('n1', 'v0');
+    expect(await shown()).toBe('v39');
+    await retry('n1', 'last');
+    expect(await shown()).toBe('last');
   });
 });
 
@@ -142,7 +147,7 @@ describe('a cluster whose upgrade to the release before is unfinished', () => {
   let cluster: RealCluster;
   beforeAll(async () => {
     cluster = await RealCluster.create({ name: 'rig', timeouts: { drainNotice: '0ms' } });
-    execFileSync('tar', ['-xzf', new Map(releasedData()).get('0.9.0') ?? '', '-C', cluster.folder]);
+    execFileSync('tar', ['-xzf', new Map(releasedData()).get('0.10.0') ?? '', '-C', cluster.folder]);
     await cluster.start(['n1', 'n2'], released);
   });
   afterAll(() => cluster.remove());
@@ -154,15 +159,14 @@ describe('a cluster whose upgrade to the release before is unfinished', () => {
       for (const [id, name] of calls) sums.push(await draw(cluster, id, name, 'stock~shop/s0/drawn'));
       return sums;
     };
-    // The folders have format 6, whose receipts have no sums.
-    expect(await drawn(['n1', 'a'], ['n2', 'b'], ['n1', 'a'])).toEqual([1, 2, 2]);
+    expect(await drawn(['n1', 'a'], ['n2', 'b'], ['n1', 'a'])).toEqual([1, 2, 1]);
     await cluster.kill(['n1'], 'SIGTERM');
     const early = cluster.launch('n1');
-    await cluster.says(early, /coordinates no writes yet: n3 last ran a release before 0\.10\.0/);
+    await cluster.says(early, /coordinates no writes yet: n3 last ran a release before 0\.11\.0/);
 
     await cluster.start(['n3'], released);
     await cluster.says(early, /^ready n1 /m);
-    expect(await drawn(['n1', 'c'], ['n3', 'd'], ['n2', 'c'], ['n1', 'a'])).toEqual([3, 4, 3, 4]);
+    expect(await drawn(['n1', 'c'], ['n3', 'd'], ['n2', 'c'], ['n1', 'a'])).toEqual([3, 4, 3, 1]);
     await cluster.kill(['n1'], 'SIGTERM');
     await cluster.start(['n1'], released);
     expect(await drawn(['n1', 'e'], ['n1', 'c'])).toEqual([5, 3]);

@@ -168,16 +168,9 @@ it.each<[string, (started: Started) => Promise<unknown>]>([
   expect(await values()).toEqual([player(20, ...upTo(30))]);
 });
 
-it('is refused at every node until the last member is upgraded', async () => {
-  const { cluster, write, failure, values } = await start('n5');
+it('works beside the previous release', async () => {
+  const { write, values } = await start('n5');
   await write(put('k', player(5)));
-  const refusal = { code: 'conflict', message: expect.stringContaining('n5'), details: { outcome: 'not_applied' } };
-  for (const _ of cluster.ids) expect(await failure(buy(1))).toMatchObject(refusal);
-  await cluster.crash('n5');
-  expect(await failure(buy(1))).toMatchObject(refusal);
-  cluster.versions.delete('n5');
-  await cluster.start(['n5']);
-  await cluster.pass(5000);
   for (const item of upTo(5)) await write(buy(item));
   expect(await values()).toEqual([player(0, ...upTo(5))]);
 });

@@ -17,14 +17,5 @@ it('a node that has not upgraded its folder does so before it stores a write of 
   cluster.versions.delete('n3');
   await cluster.start(['n3']);
   await cluster.settle(cluster.node('n3').api.keys.write({ ...put('k', 'v'), w: 'all' }));
-  expect(formats()).toEqual([7, 7, 7]);
-
-  for (const id of ['n1', 'n2']) {
-    expect(cluster.ids.filter((one) => cluster.node(one).membership.folder.hasLatestFormat)).toEqual([]);
-    await cluster.stop(id);
-    cluster.versions.delete(id);
-    await cluster.start([id]);
-  }
-  await cluster.settle(cluster.node('n2').api.keys.write({ ...put('k', 'w'), w: 'all' }));
   expect(formats()).toEqual([8, 8, 8]);
 });

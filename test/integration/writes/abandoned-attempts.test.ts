@@ -1,14 +1,13 @@
 /** A client gives up on the first attempt of a write, retries it at another node, and goes on. That attempt appears later. */
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import { ByteWriter } from '../../../src/core/bytes.ts';
 import { decodeContainer } from '../../../src/core/causality/container.ts';
-import { NO_TIMESTAMP, timestampAt } from '../../../src/core/causality/timestamp.ts';
+import { timestampAt } from '../../../src/core/causality/timestamp.ts';
 import { decodeEntries } from '../../../src/core/crdt/entries.ts';
 import type { Step } from '../../../src/core/crdt/operation.ts';
 import { type NodeId, objectKey, partition } from '../../../src/core/ids.ts';
 import { type CrdtType, headWithReceipts } from '../../../src/core/versions/version.ts';
-import { KeySummaries } from '../../../src/replica/messages/key-summaries.ts';
 import { PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../../../src/rpc/protocol.ts';
 import { backupOf, restoreFolders } from '../../support/backups.ts';
 import { add, assign, increment, remove as removal } from '../../support/crdts.ts';
@@ -195,31 +194,6 @@ describe('an operation that has read a majority to find its receipt', () => {
     expect(await read()).toEqual([]);
   });
 
-  it('does not supersede an assignment made after its read while a member runs the previous release', async () => {
-    const started = await start(3, true);
-    const { cluster, stalled, write, firstAttempt } = started;
-    const deliver = holdReplies(started);
-    const slow = cluster.node(stalled).api.keys.write(firstAttempt(operation('map', assign('name', 'Ada'))));
-    await cluster.pass(5);
-    await write(stalled, operation('map', assign('name', 'Bob'), { w: 1, r: 1 }));
-    deliver();
-    await cluster.settle(slow);
-    expect(await started.read()).toEqual(['{"name":"Bob"}']);
-  });
-
-  it('is ordered after an assignment whose timestamp the previous release omits from its summaries', async () => {
-    const { cluster, stalled, third, write, firstAttempt, read } = await start(3, true);
-    await setHybridClockAhead(cluster, third);
-    await write(third, operation('map', assign('name', 'Ada'), { w: 'all' }));
-    const summaryOf = KeySummaries.prototype.of;
-    const omission = vi.spyOn(KeySummaries.prototype, 'of').mockImplementation(function (this: KeySummaries, request) {
-      return { ...summaryOf.call(this, request), timestamp: timestampAt(cluster.clock.wallMs()), latest: NO_TIMESTAMP };
-    });
-    onTestFinished(() => omission.mockRestore());
-    await write(stalled, firstAttempt(operation('map', assign('name', 'Bob'))));
-    expect(await read()).toEqual(['{"name":"Bob"}']);
-  });
-
   it('is ordered after an assignment that only a fallback with a fast clock returned', async () => {
     const { cluster, stalled, other, third, outsider, write, firstAttempt, read } = await start(5);
     await setHybridClockAhead(cluster, outsider);
@@ -239,8 +213,8 @@ describe('an operation that has read a majority to find its receipt', () => {
 });
 
 describe('an operation with an Idempotency-Key', () => {
-  async function requestsOf(at: 'stalled' | 'outsider', request: Partial<WriteRequest>, isMixed = false) {
-    const { cluster, write, [at]: node } = await start(5, isMixed);
+  async function requestsOf(at: 'stalled' | 'outsider', request: Partial<WriteRequest>) {
+    const { cluster, write, [at]: node } = await start(5);
     const methods: string[] = [];
     cluster.loses = (from, _, message) => {
       const method = requestMethod(message);
@@ -271,10 +245,6 @@ describe('an operation with an Idempotency-Key', () => {
     [operation('map', assign('a', 1), { ageMs: 0 }), ['read', 'read', 'read at the owner']],
   ] as const)('leaves the receipt lookup to the owner that it is forwarded to: %j', async (request, expected) => {
     expect(await requestsOf('outsider', request)).toEqual(expected);
-  });
-
-  it('reads before it is forwarded while a member runs the previous release', async () => {
-    expect(await requestsOf('outsider', {}, true)).toEqual(['read', 'read']);
   });
 
   it.each([{}, { sloppy: false }, { pw: 2 }])('succeeds at a node that reaches only one owner: %j', async (more) => {
@@ -401,14 +371,6 @@ describe('a duplicate entry', () => {
     await call(put('k', 'plain', { w: 'all' }));
     expect((await errorOf(call(operation('set', add('milk'))))).code).toBe('wrong-type');
   });
-
-  it('is kept while a member runs the previous release, which would return it', async () => {
-    const { call, retryElsewhere, heal, read } = await start(3, true);
-    await retryElsewhere(operation('set', add('tea')));
-    await call(operation('set', removal('tea')));
-    await heal();
-    expect(await read()).toEqual(['["tea"]']);
-  });
 });
 
 describe.each([3, 5])('on %i nodes, the first attempt of a retried write', (nodes) => {
@@ -463,10 +425,6 @@ describe('the receipts of retries', () => {
     cutOff();
     await overwriteLater();
     expect(receipts()).toEqual([1 + 8 + 8]);
-  });
-
-  it('are not marked while a member runs the previous release', async () => {
-    expect((await afterRetries(true)).receipts()).toEqual([1 + 8]);
   });
 });
 

@@ -26,8 +26,8 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an operation is raised above the entries that have arrived since its read',
     file: 'replica/writes/crdt-operations.js',
-    find: 'if (raisedAbove === undefined)',
-    replace: 'if (true)',
+    find: 'write.isTimestampFinal ?',
+    replace: 'false ?',
     ...FINAL,
   },
   {

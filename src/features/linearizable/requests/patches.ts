@@ -2,14 +2,10 @@
 
 import { StoreError } from '../../../contracts/errors.ts';
 import type { SiblingView, WriteRequest, WriteResult } from '../../../coordinator/api.ts';
-import { requireView } from '../../../coordinator/coordinator-deps.ts';
 import { sameDot } from '../../../core/causality/dot.ts';
-import { membersBefore } from '../../../core/cluster/member-status.ts';
 import { type ObjectKey, objectKey } from '../../../core/ids.ts';
 import { invariant } from '../../../core/invariant.ts';
 import type { Patch } from '../../../core/patches/patch.ts';
-import type { DataFolder } from '../../../membership/joining/data-folder.ts';
-import { LATEST_FORMAT_FROM } from '../../../rpc/protocol.ts';
 import { type PatchSettings, PatchUpdate, readRefusal } from '../paxos/patch-update.ts';
 import type { LinearizableOutcome } from '../proposer/key-queues.ts';
 import { type CounterDeps, updateSettings } from './counters.ts';
@@ -17,7 +13,6 @@ import { type CounterDeps, updateSettings } from './counters.ts';
 const REFUSED = { outcome: 'not_applied', retryable: false } as const;
 
 export interface PatchDeps extends CounterDeps {
-  readonly folder: Pick<DataFolder, 'hasLatestFormat'>;
   readonly collections: Pick<PatchSettings, 'typeOf'>;
 }
 
@@ -26,14 +21,8 @@ export const patchSettings = (deps: PatchDeps, key: ObjectKey): PatchSettings =>
   typeOf: deps.collections.typeOf,
 });
 
-/** Errors: conflict, while a member may run a release whose proposer would take the patch for Redis commands. */
-export function patchOf(deps: PatchDeps, { bucket, key, ttlMs }: WriteRequest, patch: Patch): PatchUpdate {
-  if (deps.folder.hasLatestFormat)
-    return new PatchUpdate(patchSettings(deps, objectKey(bucket, key)), patch, ttlMs === undefined);
-  const older = membersBefore(requireView(deps).state, LATEST_FORMAT_FROM.least).join(', ') || 'all members';
-  const detail = `patches need release ${LATEST_FORMAT_FROM.release} on every member: start ${older} with it first`;
-  throw new StoreError('conflict', detail, REFUSED);
-}
+export const patchOf = (deps: PatchDeps, { bucket, key, ttlMs }: WriteRequest, patch: Patch): PatchUpdate =>
+  new PatchUpdate(patchSettings(deps, objectKey(bucket, key)), patch, ttlMs === undefined);
 
 /** A retry gets no value if the key has changed since: it must not take that of a later write for its own. */
 export function withPatchedValue(result: WriteResult, found: SiblingView | undefined): WriteResult {

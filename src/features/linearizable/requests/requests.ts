@@ -40,9 +40,9 @@ import type { FastReadMachine } from '../proposer/fast-read-machine.ts';
 import { acceptsOneOwner, type LinearizableKey, type LinearizableOutcome } from '../proposer/key-queues.ts';
 import { fastRead } from '../proposer/paxos-round.ts';
 import type { ProposalStorage } from '../proposer/proposal-storage.ts';
-import { counterAfter, incrementOf, refusalOf } from './counters.ts';
+import { type CounterDeps, counterAfter, incrementOf, refusalOf } from './counters.ts';
 import { AttemptChannel } from './forwarded-tasks.ts';
-import { type PatchDeps, patchOf, patchRefusal, withPatchedValue } from './patches.ts';
+import { patchOf, patchRefusal, withPatchedValue } from './patches.ts';
 import { PreconditionFailed } from './precondition-failed.ts';
 import type { ProposerDeps } from './proposers.ts';
 import { RequestMachine, type RequestMessage, type RequestReply, type RequestResult } from './request-machine.ts';
@@ -59,7 +59,7 @@ export interface CollectionValues extends Pick<ProposalStorage, 'pagesOf'>, Pick
   canTouch(value: CurrentValue, pages: PageSource | undefined): boolean;
 }
 
-export interface LinearizableDeps extends ProposerDeps, Pick<PatchDeps, 'checksum32' | 'folder'> {
+export interface LinearizableDeps extends ProposerDeps, Pick<CounterDeps, 'checksum32'> {
   readonly newIdempotencyKey: () => string;
   /** The node's size limit of one value. */
   readonly valueBytes: number;

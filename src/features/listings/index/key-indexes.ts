@@ -72,10 +72,10 @@ export class KeyIndexes {
     return this.indexes.get(bucket);
   }
 
-  /** The bucket's index if it is built, and all members can have one too. Otherwise a listing is as costly as a scan. */
+  /** The bucket's index if it is built. Otherwise a listing is as costly as a scan. */
   ifReady(bucket: string): BucketIndex | undefined {
     const index = this.indexes.get(bucket);
-    return index?.isBuilding === false && this.deps.folder.hasLatestFormat ? index : undefined;
+    return index?.isBuilding === false ? index : undefined;
   }
 
   /** Counts a listing of several partitions, and returns the index that can serve it. */
