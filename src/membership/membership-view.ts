@@ -1,5 +1,6 @@
 import type { ClusterState, Member } from '../core/cluster/cluster-state.ts';
 import { locationOf } from '../core/cluster/member-location.ts';
+import { oldestProtocol } from '../core/cluster/member-status.ts';
 import { type Epoch, type MemberNumber, type NodeId, type Partition, partition as partitionAt } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import { memoized } from '../core/memoized.ts';
@@ -12,6 +13,8 @@ import { type PreferenceList, preferenceList, type Ring } from '../core/ring/pre
  */
 export class MembershipView {
   readonly epoch: Epoch;
+  /** The lowest protocol version among the members. It falls again if one is downgraded. */
+  readonly oldestProtocol: number;
   private readonly readers: readonly (readonly Member[])[];
   private readonly stages: readonly Epoch[];
   private readonly otherSides: ReadonlyMap<Partition, readonly Member[]>;
@@ -28,6 +31,7 @@ export class MembershipView {
 
   constructor(readonly state: ClusterState) {
     this.epoch = state.epoch;
+    this.oldestProtocol = oldestProtocol(state);
     this.byNumber = new Map(state.members.map((member) => [member.number, member]));
     this.byId = new Map(state.members.map((member) => [member.id, member]));
     this.machines = new Map(state.members.map((member) => [member, locationOf(member).machine]));

@@ -16,6 +16,7 @@ import { coverable } from '../core/crdt/entries.ts';
 import { mergedValues } from '../core/crdt/merged-value.ts';
 import type { Step } from '../core/crdt/operation.ts';
 import type { SumState } from '../core/crdt/sum-states.ts';
+import { MARKED_KEPT } from '../core/idempotency/receipts.ts';
 import { epoch, nodeId, objectKey, partition } from '../core/ids.ts';
 import { isCrdtEntry } from '../core/versions/encoded-version.ts';
 import { LWW_FOREVER } from '../core/versions/kind.ts';
@@ -57,6 +58,7 @@ class Owner {
         hlc,
         nowMs: () => nowMs,
         lwwUntil: () => until,
+        markedQuota: () => MARKED_KEPT,
         receiptMs: 600_000,
         objectBytes: 1 << 24,
       },

@@ -7,7 +7,9 @@ import { headOf } from '../../src/core/versions/version.ts';
 import type { Operation } from './planning/plan.ts';
 import { isForwarded, type Minted } from './world/observed-store.ts';
 
+/** As docs/retries.md states them. */
 const RECEIPTS_KEPT = 8;
+const MARKED_KEPT = 64;
 
 /** A client's request and what became of it. Times are virtual, in ms. */
 export interface Request {
@@ -254,14 +256,18 @@ export class History {
   }
 
   /** Whether the put has several copies, and so many others had followed by then that its receipt may be gone. */
-  mayBeForgotten(operation: number, byMs = Number.POSITIVE_INFINITY): boolean {
+  mayBeForgotten(operation: number, byMs: number, isUpgrading: boolean): boolean {
     const [first, ...later] = this.eventsOfOperation(operation);
     if (first === undefined || later.length === 0) return false;
-    const sinceMs = this.byOperation.get(operation)?.invokedMs ?? 0;
+    const request = this.byOperation.get(operation);
+    const sinceMs = request?.invokedMs ?? 0;
+    const acknowledged = request === undefined ? [] : this.acknowledgedEvents(request);
+    const isHedge = ({ write }: WriteEvent): boolean => write?.attempt === 'retry';
+    const hasMark = !isUpgrading && later.length === 1 && acknowledged.length === 1 && acknowledged.every(isHedge);
     const others = this.eventsOf(first.key).filter(
       (one) => isForwarded(one) && one.atMs >= sinceMs && one.atMs <= byMs,
     );
-    return new Set(others.map((event) => event.operation)).size > RECEIPTS_KEPT;
+    return new Set(others.map((event) => event.operation)).size > (hasMark ? MARKED_KEPT : RECEIPTS_KEPT);
   }
 }
 

@@ -2,7 +2,8 @@ import { type ErrorDetails, StoreError } from '../../contracts/errors.ts';
 import type { DotSet } from '../../core/causality/dot-set.ts';
 import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
 import type { KeySummary } from '../../core/contexts/key-summary.ts';
-import { forwardedName } from '../../core/idempotency/forwarded-name.ts';
+import { forwardedName, isForwardedName } from '../../core/idempotency/forwarded-name.ts';
+import { FIRST_WITH_MANY_MARKS } from '../../core/idempotency/receipts.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
 import { requiredBy } from '../../core/quorum/quorum-spec.ts';
@@ -294,6 +295,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     if (mode !== 'repeat' && isLocal && policy.readsForReceipt && !this.hasRead) return this.readSummaries('reading');
     if (mode === 'final' && this.mustConfirm(isLocal)) return this.confirm();
     if (!isLocal) this.write = this.forwarded();
+    if (this.isOwnRetry) this.write = withFields(this.write, { attempt: 'retry' });
     this.attempts.asked(to);
     const { write, majorityContext } = this;
     const message: StoreMessage = { kind: 'store', write, mode, view, zone, isBatched, majorityContext };
@@ -330,6 +332,15 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
       timestamp: write.timestamp ?? queries.summaries.timestampAfter(write.key, readAt),
       idempotencyKey: needsKey ? forwardedName(queries.unique(), timeoutMs) : write.idempotencyKey,
     });
+  }
+
+  /**
+   * Whether the next copy of a put that this node has named is a hedge or failover after a copy that may be stored. Its
+   * receipt then gets a mark (rule retries-stay-remembered). An earlier release would count that against clients' retries.
+   */
+  private get isOwnRetry(): boolean {
+    if (!this.attempts.mayHaveStored || this.task.view.oldestProtocol < FIRST_WITH_MANY_MARKS) return false;
+    return isForwardedName(this.write.idempotencyKey ?? '');
   }
 
   /** Whether several coordinators may get the write. */

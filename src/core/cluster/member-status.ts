@@ -18,8 +18,15 @@ export function membersBefore({ members }: Pick<ClusterState, 'members'>, versio
 
 /** A member that last ran a release before this protocol version. One that never started holds nothing yet. */
 export function olderMember({ members }: Pick<ClusterState, 'members'>, version: number): Member | undefined {
-  return members.find(({ grant, protocol, state }) => grant > 0 && state !== 'down' && protocol < version);
+  return members.find((member) => hasStarted(member) && member.protocol < version);
 }
+
+/** The lowest protocol version with which a member has last run. Infinite if none has started. */
+export function oldestProtocol({ members }: Pick<ClusterState, 'members'>): number {
+  return Math.min(...members.filter(hasStarted).map(({ protocol }) => protocol));
+}
+
+const hasStarted = ({ grant, state }: Member): boolean => grant > 0 && state !== 'down';
 
 /**
  * Whether the member with this number has left or was declared lost. Numbers are never reused, so a later member of the

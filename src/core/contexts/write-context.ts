@@ -90,7 +90,10 @@ function addIfShorter(context: DotSet, entry: ActorDots): DotSet {
   return runCount(larger) < runs ? larger : context;
 }
 
-/** A write inherits the receipts of the last writes before it, but only if its context covers them. */
+/**
+ * A write inherits the receipts of the last writes before it, but only if its context covers them. Older marked receipts
+ * need no runs: they pass on with the replaced sibling, or an owner keeps them as orphans if the coordinator lacks that.
+ */
 const LATEST_RUNS = RECEIPTS_KEPT + 1;
 
 /**

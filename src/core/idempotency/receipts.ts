@@ -8,17 +8,18 @@
  * A node that forwards a put may send it to several owners, so it names a put that has no `Idempotency-Key`
  * (`./forwarded-name.ts`). These receipts are counted apart: they never push out a client's.
  *
- * The first attempt of a write that its client has retried may be stored at an owner that is cut off, and arrive after
- * any number of later writes. So the receipt of a retry has a mark, and the latest 8 with that mark stay too, however
- * many others follow them (rule retries-stay-remembered).
+ * An earlier copy of a write may be stored at an owner that is paused or cut off, and arrive after any number of later
+ * writes. So the receipt of a retry has a *mark*, and the latest {@link MARKED_KEPT} with a mark stay too, however many
+ * others follow them (rule retries-stay-remembered). A forwarding node's hedge or failover is a retry as well, and its
+ * marks are counted apart too.
  *
  * Why does a write inherit these receipts even after their timeout? An owner that has stored a copy in time, and was then paused,
  * brings it any time later. Without the receipt, that copy would be a sibling, or outlive a delete. So a write omits
  * only those that are proven to be *spent*: see `repair/anti-entropy/spent-receipts.ts`.
  *
- * Laws, for each of the three sorts, with `r(H)` the latest 8 receipts of the writes `H`, one for each `Idempotency-Key`:
+ * Laws, for each of the four sorts and its quota `q`, with `r(H)` the latest `q` receipts of the writes `H`, one for each name:
  * 1. `r(A ∪ B) = r(r(A) ∪ r(B))`. So it does not matter in which order siblings are joined, or at which owner.
- * 2. If the sibling `b` replaces `a`, `b` has every receipt of `a` that is not spent, or 8 that are later.
+ * 2. If the sibling `b` replaces `a`, `b` has every receipt of `a` that is not spent, or `q` that are later.
  *
  * Which receipt is later? Neither dots nor positions in a list can tell: two siblings may both have begun with the same
  * 7 writes, and the one that is joined last would push the other out. So receipts have the timestamps of their writes.
@@ -39,6 +40,19 @@ import { timeoutMsOfForwarded } from './forwarded-name.ts';
 /** How many replaced writes with an `Idempotency-Key` are recognised, beside those whose value is still there. */
 export const RECEIPTS_KEPT = 8;
 
+/** The same for retries. One pause makes every concurrent caller of a key retry, so eight are soon reached. */
+export const MARKED_KEPT = 64;
+/** The first protocol version whose nodes keep that many, and count the marks of forwarded puts apart. */
+export const FIRST_WITH_MANY_MARKS = 23;
+
+/**
+ * How many marked receipts of each sort the owners keep, if no member speaks less than this protocol version. Why not
+ * more at once? Each write of an earlier release would drop the surplus, and the other owners would then save it in
+ * tombstones (`./orphaned-receipts.ts`).
+ */
+export const markedQuotaWith = (oldestProtocol: number): number =>
+  oldestProtocol >= FIRST_WITH_MANY_MARKS ? MARKED_KEPT : RECEIPTS_KEPT;
+
 /** How long receipts outlive a deleted or expired value: clients may still retry the writes. */
 export const RECEIPTS_MS = 600_000;
 
@@ -57,58 +71,67 @@ export interface ReceiptHolder extends Pick<HeadWithReceipts, 'timestamp' | 'rec
 }
 
 /** The receipts that a write inherits from the siblings that it replaces. `seen` are those in the client's context. */
-export function receiptsOf(siblings: readonly Sibling[], seen = NO_RECEIPTS): readonly EncodedReceipt[] {
+export function receiptsOf(
+  siblings: readonly Sibling[],
+  seen = NO_RECEIPTS,
+  markedQuota = MARKED_KEPT,
+): readonly EncodedReceipt[] {
   if (seen.length === 0 && siblings.every(({ version }) => isPlain(version))) return NO_RECEIPTS;
   const heads = siblings.map(withHead);
   const missing = seen.filter((one) => !heads.some((head) => hasReceipt(head, one)));
   const [first] = heads;
   if (first !== undefined && heads.length === 1 && missing.length === 0)
-    return timestamped(first).filter(quotaOfEachSort(RECEIPTS_KEPT));
-  return latestReceipts([...heads.map(timestamped), missing]);
+    return timestamped(first).filter(quotaOfEachSort(RECEIPTS_KEPT, markedQuota));
+  return latestReceipts([...heads.map(timestamped), missing], RECEIPTS_KEPT, markedQuota);
 }
 
-/** The latest `count` receipts of each sort, one for each name. Each list has its latest one first. */
+/** The latest receipts of each sort, one for each name. Each list has its latest one first. */
 export function latestReceipts(
   lists: readonly (readonly EncodedReceipt[])[],
-  count = RECEIPTS_KEPT,
+  quota = RECEIPTS_KEPT,
+  markedQuota = MARKED_KEPT,
 ): readonly EncodedReceipt[] {
   const placed = lists.flatMap((list) => list.map((receipt, place) => ({ receipt, place, time: receipt.timestamp })));
   placed.sort((a, b) => b.time - a.time || compareReceipts(b.receipt, a.receipt) || a.place - b.place);
   const receipts: EncodedReceipt[] = [];
-  const admit = quotaOfEachSort(count);
+  const admit = quotaOfEachSort(quota, markedQuota);
   for (const { receipt } of placed) if (!hasReceipt({ receipts }, receipt) && admit(receipt)) receipts.push(receipt);
   return receipts;
 }
 
-/** The receipts that a key must not lose: those of its latest write, and of the 8 before. */
-export const receiptsStillDue = (holders: readonly ReceiptHolder[]): readonly EncodedReceipt[] =>
-  latestReceipts(holders.map(timestamped), RECEIPTS_KEPT + 1);
+/** The receipts that a key must not lose: those of its latest write, and the quota of each sort before. */
+export const receiptsStillDue = (holders: readonly ReceiptHolder[], markedQuota: number): readonly EncodedReceipt[] =>
+  latestReceipts(holders.map(timestamped), RECEIPTS_KEPT + 1, markedQuota + 1);
 
-/** Returns a test that admits the first `count` receipts of each sort. That of a retry is also one of a client. */
-function quotaOfEachSort(count: number): (receipt: EncodedReceipt) => boolean {
+/** Returns a test that admits the first receipts of each sort. A marked receipt also counts among all of its origin. */
+function quotaOfEachSort(quota: number, markedQuota: number): (receipt: EncodedReceipt) => boolean {
   let clients = 0;
   let retries = 0;
   let forwarded = 0;
+  let hedges = 0;
   return ({ isGenerated, isRetry }) => {
-    if (isGenerated) return forwarded++ < count;
-    const isAmongRetries = isRetry && retries++ < count;
-    return clients++ < count || isAmongRetries;
+    const isAmongMarked = isRetry && (isGenerated ? hedges++ : retries++) < markedQuota;
+    return (isGenerated ? forwarded++ : clients++) < quota || isAmongMarked;
   };
 }
 
 /** Those of a write's inherited receipts that stay only because of their marks. */
 export function keptAsRetries(inherited: readonly EncodedReceipt[]): readonly EncodedReceipt[] {
   if (inherited.length <= RECEIPTS_KEPT) return NO_RECEIPTS;
-  return inherited.filter(({ isGenerated }) => !isGenerated).slice(RECEIPTS_KEPT);
+  const staysAnyway = quotaOfEachSort(RECEIPTS_KEPT, 0);
+  return inherited.filter((receipt) => !staysAnyway(receipt));
 }
 
-/** Whether later siblings have the receipts of one that goes (law 2). Otherwise they must stay without it. */
+/**
+ * Whether later siblings have the receipts of one that goes (law 2). Otherwise they must stay without it. This takes no
+ * write, so the larger quota does no harm beside an earlier release.
+ */
 export function areReceiptsInherited(gone: ReceiptHolder, later: readonly ReceiptHolder[]): boolean {
-  return timestamped(gone).every((receipt) => isInherited(receipt, later));
+  return timestamped(gone).every((receipt) => isInherited(receipt, later, MARKED_KEPT));
 }
 
-export const isInherited = (receipt: EncodedReceipt, later: readonly ReceiptHolder[]): boolean =>
-  later.some((one) => hasReceipt(one, receipt) || isEvicted(receipt, one));
+export const isInherited = (receipt: EncodedReceipt, later: readonly ReceiptHolder[], markedQuota: number): boolean =>
+  later.some((one) => hasReceipt(one, receipt) || isEvicted(receipt, one, markedQuota));
 
 export function hasReceipt({ receipts }: Pick<ReceiptHolder, 'receipts'>, receipt: EncodedReceipt): boolean {
   for (const one of receipts) if (one.isSameWrite(receipt)) return true;
@@ -121,12 +144,13 @@ export function receiptWith(siblings: readonly Sibling[], idempotencyKey: string
   return undefined;
 }
 
-/** Whether the sibling has replaced 8 later writes of the receipt's sort. Only retries evict that of a retry. */
-function isEvicted(receipt: EncodedReceipt, one: ReceiptHolder): boolean {
+/** Whether the sibling has replaced a full quota of later writes of the receipt's sort. Only marks evict a mark. */
+function isEvicted(receipt: EncodedReceipt, one: ReceiptHolder, markedQuota: number): boolean {
   const { isGenerated, isRetry } = receipt;
   const own = ownReceipt(one, one.sibling.dot);
-  const isOfSort = (other: EncodedReceipt): boolean => (isRetry ? other.isRetry : other.isGenerated === isGenerated);
-  const last = one.receipts.filter((other) => other !== own && isOfSort(other))[RECEIPTS_KEPT - 1];
+  const isOfSort = (other: EncodedReceipt): boolean => other.isGenerated === isGenerated && (!isRetry || other.isRetry);
+  const quota = isRetry ? markedQuota : RECEIPTS_KEPT;
+  const last = one.receipts.filter((other) => other !== own && isOfSort(other))[quota - 1];
   return last !== undefined && compareReceipts(last, receipt) >= 0;
 }
 

@@ -15,7 +15,7 @@ export interface Receipt {
   readonly tag: number;
   /** The value that an increment has left in a linearizable counter. Since folder format 7. */
   readonly sum?: number | undefined;
-  /** The write said that an earlier attempt may have been applied. Only in eventual buckets, since folder format 8. */
+  /** The mark: an earlier attempt or copy may have been applied. Only in eventual buckets, since folder format 8. */
   readonly isRetry?: boolean | undefined;
   readonly dot: Dot;
   /** When the coordinator accepted the write. `NO_TIMESTAMP` if no node knows that any more. */

@@ -1,5 +1,6 @@
 import { NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts';
 import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
+import { markedQuotaWith } from '../../core/idempotency/receipts.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
 import { Recovery } from '../../recovery/recovery.ts';
 import { LwwProof } from '../../replica/expiry/lww-proof.ts';
@@ -78,6 +79,7 @@ function createReplicas({ config, ports, membership, common, nowMs }: NodeBase, 
     const view = currentView();
     return view === undefined ? NO_TIMESTAMP : lwwUntil(view.state, key);
   };
+  const markedQuota = (): number => markedQuotaWith(currentView()?.oldestProtocol ?? 0);
   const lwwProof = new LwwProof({ ...common, hlc, nowMs });
   const versions = new NewVersions({
     hlc,
@@ -87,6 +89,7 @@ function createReplicas({ config, ports, membership, common, nowMs }: NodeBase, 
     lwwUntil: lwwUntilOf,
     receiptMs: config.timeouts.idempotencyMs,
     objectBytes: config.limits.objectBytes,
+    markedQuota,
     withoutSpent,
   });
   const replicas = new Replicas({
@@ -97,6 +100,7 @@ function createReplicas({ config, ports, membership, common, nowMs }: NodeBase, 
     nowMs,
     lwwUntil: lwwUntilOf,
     lwwProof,
+    markedQuota,
     isViewOutdated: () => membership.isViewOutdated,
     ownActor: () => servingState.actor,
     safeActor: () => servingState.safeActor,

@@ -8,7 +8,6 @@ import { decodeEntries } from '../../../src/core/crdt/entries.ts';
 import type { Step } from '../../../src/core/crdt/operation.ts';
 import { type NodeId, objectKey, partition } from '../../../src/core/ids.ts';
 import { type CrdtType, headWithReceipts } from '../../../src/core/versions/version.ts';
-import { PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../../../src/rpc/protocol.ts';
 import { backupOf, restoreFolders } from '../../support/backups.ts';
 import { add, assign, increment, remove as removal } from '../../support/crdts.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
@@ -27,11 +26,9 @@ type Ring = [NodeId, NodeId, NodeId, NodeId];
 const operation = (type: CrdtType, steps: Step | Step[], more: Partial<WriteRequest> = {}): WriteRequest =>
   put('k', '', { change: { kind: 'operate', operation: { type, steps: [steps].flat() } }, ...more });
 
-/** `stalled`, `other` and `third` own the key. `isMixed`: the last member runs the previous release. */
-async function start(nodes = 3, isMixed = false) {
+/** `stalled`, `other` and `third` own the key. */
+async function start(nodes = 3) {
   const cluster = new InProcessCluster({ nodes, partitions: 1, zones: nodes });
-  const previous = { least: PROTOCOL_VERSION_MIN - 1, latest: PROTOCOL_VERSION_MIN, release: RELEASE_MIN };
-  if (isMixed) cluster.versions.set(`n${nodes}`, previous);
   await cluster.start();
   await cluster.pass(1500);
   const [stalled, other, third, outsider] = cluster.node('n1').api.ringOf('b', 'k').preferenceList as Ring;
@@ -397,10 +394,10 @@ describe.each([3, 5])('on %i nodes, the first attempt of a retried write', (node
 });
 
 describe('the receipts of retries', () => {
-  async function afterRetries(isMixed = false) {
-    const started = await start(3, isMixed);
+  async function afterRetries() {
+    const started = await start();
     const { other, write, firstAttempt, call, siblingsAt } = started;
-    for (let i = 0; i < 12; i++) await write(other, { ...firstAttempt(put('k', 'retried')), ageMs: 500 });
+    for (let i = 0; i < 70; i++) await write(other, { ...firstAttempt(put('k', 'retried')), ageMs: 500 });
     for (let i = 0; i < 12; i++) await call(put('k', 'later'));
     const receipts = () => siblingsAt(other).map(({ version }) => headWithReceipts(version).receipts.length);
     /** The first put asks for the proof, and the second one finds it. */
@@ -413,9 +410,9 @@ describe('the receipts of retries', () => {
     return { ...started, receipts, overwriteLater };
   }
 
-  it('are limited to eight beside the other receipts, and are dropped once no other attempt can arrive', async () => {
+  it('are limited to 64 beside the other receipts, and are dropped once no other attempt can arrive', async () => {
     const { receipts, overwriteLater } = await afterRetries();
-    expect(receipts()).toEqual([1 + 8 + 8]);
+    expect(receipts()).toEqual([1 + 8 + 64]);
     await overwriteLater();
     expect(receipts()).toEqual([1 + 8]);
   });
@@ -424,7 +421,7 @@ describe('the receipts of retries', () => {
     const { receipts, cutOff, overwriteLater } = await afterRetries();
     cutOff();
     await overwriteLater();
-    expect(receipts()).toEqual([1 + 8 + 8]);
+    expect(receipts()).toEqual([1 + 8 + 64]);
   });
 });
 

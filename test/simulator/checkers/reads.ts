@@ -132,7 +132,9 @@ class ReadsOfKey {
       const isTwice = siblings.filter((other) => other.value === value).length > 1;
       this.simulation.tally.judged('siblings');
       if (isTwice) {
-        const isForgotten = this.simulation.history.mayBeForgotten(Number(value), request.completedMs);
+        const { history, plan } = this.simulation;
+        const isUpgrading = plan.shape.upgraded !== undefined;
+        const isForgotten = history.mayBeForgotten(Number(value), request.completedMs ?? Infinity, isUpgrading);
         this.report(
           'twice',
           request,

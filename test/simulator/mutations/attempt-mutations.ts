@@ -4,6 +4,7 @@ const ABANDONED = 'test/integration/writes/abandoned-attempts.test.ts';
 const FINAL = { rule: 'final-timestamps', test: ABANDONED } as const;
 const TWINS = { rule: 'attempts-end-together', test: 'src/core/crdt/duplicate-entries.slow.test.ts' } as const;
 const RETRIES = { rule: 'retries-stay-remembered', test: ABANDONED } as const;
+const MARKS = { ...RETRIES, test: 'test/integration/writes/marked-receipts.test.ts' } as const;
 const SIMULATED = { among: 'retry plans', seedsMax: 150 } as const;
 
 /** What keeps an abandoned attempt from doing harm. */
@@ -112,9 +113,70 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'later writes evict the receipt of a retry like any other',
     file: 'core/idempotency/receipts.js',
-    find: ' || isAmongRetries',
+    find: ' || isAmongMarked',
     replace: '',
     ...RETRIES,
+  },
+  {
+    name: 'a key keeps only eight marked receipts',
+    file: 'core/idempotency/receipts.js',
+    find: '? MARKED_KEPT : RECEIPTS_KEPT',
+    replace: '? RECEIPTS_KEPT : RECEIPTS_KEPT',
+    ...MARKS,
+  },
+  {
+    name: 'a key keeps many marked receipts beside the previous release',
+    file: 'core/idempotency/receipts.js',
+    find: 'oldestProtocol >= FIRST_WITH_MANY_MARKS',
+    replace: 'true',
+    ...MARKS,
+  },
+  {
+    name: 'the hedge of a forwarded put has no mark',
+    file: 'coordinator/write/write-machine.js',
+    find: 'if (this.isOwnRetry)',
+    replace: 'if (false)',
+    ...MARKS,
+  },
+  {
+    name: 'the hedge of a forwarded put has a mark beside the previous release',
+    file: 'coordinator/write/write-machine.js',
+    find: 'this.task.view.oldestProtocol < FIRST_WITH_MANY_MARKS',
+    replace: 'false',
+    ...MARKS,
+  },
+  {
+    name: 'the marks of forwarded puts push out those of clients',
+    file: 'core/idempotency/receipts.js',
+    find: 'isGenerated ? hedges++ : retries++',
+    replace: 'retries++',
+    ...MARKS,
+  },
+  {
+    name: 'an owner takes a marked receipt for evicted by marks of the other sort',
+    rule: 'retries-stay-remembered',
+    file: 'core/idempotency/receipts.js',
+    find: 'other.isGenerated === isGenerated && (!isRetry || other.isRetry)',
+    replace: '(isRetry ? other.isRetry : other.isGenerated === isGenerated)',
+    test: 'src/core/idempotency/receipts.test.ts',
+  },
+  {
+    name: 'in a simulation, a key keeps only eight marked receipts',
+    rule: 'retries-stay-remembered',
+    file: 'core/idempotency/receipts.js',
+    find: '? MARKED_KEPT : RECEIPTS_KEPT',
+    replace: '? RECEIPTS_KEPT : RECEIPTS_KEPT',
+    checkers: ['back', 'lost', 'empty', 'racing puts'],
+    ...SIMULATED,
+  },
+  {
+    name: 'in a simulation, the hedge of a forwarded put has no mark',
+    rule: 'retries-stay-remembered',
+    file: 'coordinator/write/write-machine.js',
+    find: 'if (this.isOwnRetry)',
+    replace: 'if (false)',
+    checkers: ['back', 'flips', 'racing puts'],
+    ...SIMULATED,
   },
   {
     name: 'the receipt of a retry goes because time has passed',

@@ -1,0 +1,195 @@
+/** Many earlier copies of puts appear late, after retries by clients or hedges by a node (rule retries-stay-remembered). */
+import { describe, expect, it } from 'vitest';
+import type { WriteRequest } from '../../../src/coordinator/api.ts';
+import { decodeContainer } from '../../../src/core/causality/container.ts';
+import { objectKey, partition } from '../../../src/core/ids.ts';
+import { headWithReceipts } from '../../../src/core/versions/version.ts';
+import { OWN_VERSIONS } from '../../../src/rpc/transport/handshake.ts';
+import { backupOf, restoreFolders } from '../../support/backups.ts';
+import { InProcessCluster } from '../../support/in-process-cluster.ts';
+import { requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
+import { errorOf, get, put, remove, valuesOf } from '../../support/requests.ts';
+
+const COPYING: readonly unknown[] = [METHOD.sync, METHOD.unchanged, METHOD.missing, METHOD.compare, METHOD.replicate];
+const PREVIOUS = { ...OWN_VERSIONS, latest: OWN_VERSIONS.least };
+const times = (count: number) => Array.from({ length: count }, (_, i) => i);
+
+/** Five nodes. `stalled`, `other` and `third` own the key, and `outsider` forwards to `stalled` first. */
+async function start({ isMixed = false } = {}) {
+  const cluster = new InProcessCluster({ nodes: 5, partitions: 1, zones: 5 });
+  if (isMixed) cluster.versions.set('n5', PREVIOUS);
+  await cluster.start();
+  await cluster.pass(1500);
+  const [stalled = '', other = '', third = '', outsider = ''] = cluster.node('n1').api.ringOf('b', 'k').preferenceList;
+  const write = (node: string, request: WriteRequest) =>
+    cluster.settle(cluster.node(node).api.keys.write({ sloppy: false, ...request }));
+  const keyed = (name: string, ageMs: number, more = {}) => put('k', name, { idempotencyKey: name, ageMs, ...more });
+  /** From now on, no write reaches or leaves the stalled owner, except those that it coordinates. */
+  const withholdWrites = () => {
+    cluster.loses = (from, to, message) =>
+      (from === stalled || to === stalled) && [...COPYING, METHOD.hint].includes(requestMethod(message));
+  };
+  const cutOff = () => {
+    for (const id of cluster.ids) if (id !== stalled) cluster.cut(stalled, id);
+  };
+  const receiptsAt = (node: string) => {
+    const stored = cluster.store(node).read(partition(0), objectKey('b', 'k')) ?? new Uint8Array();
+    return decodeContainer(stored).siblings.map(({ version }) => headWithReceipts(version).receipts);
+  };
+  return {
+    ...{ cluster, stalled, other, third, outsider, write, keyed, withholdWrites, cutOff, receiptsAt },
+    /** The stalled owner stores the first attempts, and another owner their retries. */
+    async abandonAndRetry(callers: number) {
+      withholdWrites();
+      for (const i of times(callers)) await errorOf(write(stalled, keyed(`c${i}`, 0, { timeoutMs: 20 })));
+      cutOff();
+      for (const i of times(callers)) await write(other, keyed(`c${i}`, 500));
+    },
+    /** The stalled owner stores a forwarded put, and another owner its hedge. */
+    async hedge() {
+      withholdWrites();
+      await write(outsider, put('k', 'hedged'));
+      expect(receiptsAt(stalled).flat()).toHaveLength(1);
+      cutOff();
+    },
+    async heal() {
+      cluster.loses = () => false;
+      for (const id of cluster.ids) if (id !== stalled) cluster.mend(stalled, id);
+      await cluster.pass(6000);
+    },
+    read: async (r: 2 | 'all' = 'all', at = third) =>
+      valuesOf(await cluster.settle(cluster.node(at).api.keys.get(get('k', { r })))),
+  };
+}
+
+type Started = Awaited<ReturnType<typeof start>>;
+
+describe.each([
+  ['48 abandoned attempts', ({ abandonAndRetry }: Started) => abandonAndRetry(48)],
+  ['the first copy of a hedged put', ({ hedge }: Started) => hedge()],
+])('%s', (_, leaveCopies) => {
+  async function afterLaterWrites(last = remove('k')) {
+    const started = await start();
+    const { outsider, write, keyed } = started;
+    await leaveCopies(started);
+    for (const i of times(12)) await write(outsider, put('k', `plain ${i}`));
+    for (const i of times(12)) await write(outsider, keyed(`keyed ${i}`, 0));
+    await write(outsider, last);
+    return started;
+  }
+
+  it.each([
+    ['a delete', remove('k'), []],
+    ['a put', put('k', 'last'), ['last']],
+  ])('cannot undo %s', async (_, last, expected) => {
+    const { heal, read } = await afterLaterWrites(last);
+    await heal();
+    expect(await read()).toEqual(expected);
+  });
+
+  it('cannot undo a delete after a restore', async () => {
+    const { cluster, heal, read } = await afterLaterWrites();
+    const backups = await Promise.all(cluster.ids.map((id) => backupOf(cluster, id)));
+    for (const id of cluster.ids) await cluster.crash(id);
+    await restoreFolders(cluster, backups);
+    await Promise.all(cluster.ids.map((id) => cluster.launch(id)));
+    await heal();
+    expect(await read()).toEqual([]);
+  });
+
+  it('cannot undo a delete on full disks', async () => {
+    const { cluster, heal, read } = await afterLaterWrites();
+    for (const freeBytes of [8e6, 1e12]) {
+      for (const id of cluster.ids) cluster.disk(id).freeBytes = freeBytes;
+      await cluster.pass(2100);
+      await heal();
+    }
+    expect(await read()).toEqual([]);
+  });
+
+  it('cannot undo a delete at an owner that returns while two nodes are down', async () => {
+    const { cluster, stalled, third, outsider, heal, read } = await afterLaterWrites();
+    for (const id of [stalled, third, outsider]) await cluster.crash(id);
+    await cluster.launch(stalled);
+    await heal();
+    expect(await read(2, stalled)).toEqual([]);
+  });
+});
+
+it('a write whose coordinator has missed the retries, and whose context names few of them, loses no mark', async () => {
+  const { cluster, stalled, other, third, write, keyed, withholdWrites, heal, read } = await start();
+  withholdWrites();
+  let context: string | undefined;
+  for (const i of times(40)) {
+    ({ context } = await write(other, keyed(`c${i}`, 500, { context })));
+    await write(other, put('neighbour', 'leaves a gap'));
+  }
+  await write(stalled, put('k', 'last', { context, w: 1 }));
+  await heal();
+  await cluster.crash(third);
+  await write(other, keyed('c0', 0));
+  expect(await read(2, other)).toEqual(['last']);
+});
+
+it('only the hedge of a forwarded put has a mark, which goes once no copy can arrive', async () => {
+  const { cluster, other, outsider, write, hedge, heal, receiptsAt } = await start();
+  const marks = () => receiptsAt(other).flatMap((all) => all.filter(({ isRetry }) => isRetry)).length;
+  await hedge();
+  await heal();
+  for (const i of times(12)) await write(outsider, put('k', `${i}`, { w: 'all' }));
+  expect(marks()).toBe(1);
+  // The first put asks for the proof, and the second one finds it.
+  for (const ms of [660_000, 6000]) {
+    await cluster.pass(ms);
+    await write(outsider, put('k', 'later', { w: 'all' }));
+  }
+  expect(marks()).toBe(0);
+});
+
+it('hedges never push out the retry of a client', async () => {
+  const { other, outsider, write, keyed, read, cluster } = await start();
+  await write(other, keyed('retried', 500));
+  for (const i of times(9)) await write(other, keyed(`keyed ${i}`, 0));
+  // The first owner that is asked never hears of a put, so each one is hedged.
+  let hasLost = false;
+  cluster.loses = (from, _, message) => {
+    if (from !== outsider || requestMethod(message) !== METHOD.store || hasLost) return false;
+    hasLost = true;
+    return true;
+  };
+  for (const i of times(70)) {
+    hasLost = false;
+    await write(outsider, put('k', `${i}`, { timeoutMs: 5000 }));
+  }
+  cluster.loses = () => false;
+  await write(other, keyed('retried', 0));
+  expect(await read()).toEqual(['69']);
+});
+
+it('a key keeps eight marks, and hedges have none, until no member runs the previous release', async () => {
+  const { cluster, other, write, keyed, hedge, heal, receiptsAt } = await start({ isMixed: true });
+  await hedge();
+  expect(
+    receiptsAt(other)
+      .flat()
+      .map(({ isRetry }) => isRetry),
+  ).toEqual([false]);
+  await heal();
+  const retriesKeptAfter = async (round: string) => {
+    for (const i of times(20)) await write(other, keyed(`${round} ${i}`, 500, { w: 'all' }));
+    return receiptsAt(other).map((all) => all.filter(({ isRetry }) => isRetry).length);
+  };
+  const restart = async () => {
+    await cluster.stop('n5');
+    await cluster.start(['n5']);
+    await cluster.pass(1000);
+  };
+  expect(await retriesKeptAfter('mixed')).toEqual([1 + 8]);
+  cluster.versions.delete('n5');
+  await restart();
+  expect(await retriesKeptAfter('upgraded')).toEqual([1 + 8 + 20]);
+  cluster.versions.set('n5', PREVIOUS);
+  await restart();
+  expect(await retriesKeptAfter('downgraded')).toEqual([1 + 8]);
+});
