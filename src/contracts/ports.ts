@@ -416,6 +416,7 @@ export interface StoreStats {
   readonly stateBytes: number;
   readonly stateFreeBytes: number;
   readonly readAheadErrors: number;
+  readonly commitRetries: number;
   /** Undefined if they are unknown. */
   readonly diskFreeBytes: number | undefined;
   readonly diskBytes: number | undefined;

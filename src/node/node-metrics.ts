@@ -306,6 +306,13 @@ function storageMetrics({ registry, gauge, flag, total }: Metrics, { replicas }:
     [],
     () => [[{}, store.stats().readAheadErrors]],
   );
+  liveCounter(
+    registry,
+    'quorate_store_commit_retries_total',
+    "Commits to the state file that were tried again after a fault in LMDB's list of free pages.",
+    [],
+    () => [[{}, store.stats().commitRetries]],
+  );
   flag('store_compacting', '1 while the state file is being compacted.', () => store.compaction?.isRunning);
   total('store_compactions', 'Compactions of the state file', () => store.compaction?.completed ?? 0);
   total('store_compaction_failures', 'Failed compactions of the state file', () => store.compaction?.failures ?? 0);

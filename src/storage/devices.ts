@@ -51,8 +51,8 @@ export interface StateTable {
   /** Returns a copy of the value. Throws if the table is unreadable. */
   get(key: Uint8Array): Uint8Array | undefined;
   /**
-   * The entries with `start <= key < end`, in byte order or its reverse. Lazy: consume them within one tick, or before
-   * the next write.
+   * The entries with `start <= key < end`, in byte order or its reverse. Lazy: consume or end them within one tick, or
+   * before the next write. An open cursor can fail LMDB's commits.
    */
   range(start: Uint8Array, end: Uint8Array, isReverse?: boolean): Iterable<StateEntry>;
   /** The keys of {@link StateTable.range}, without reading their values. */

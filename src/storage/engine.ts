@@ -300,6 +300,7 @@ export class StorageEngine implements Store, WatchedStore {
       stateBytes: state.bytes,
       stateFreeBytes: state.reusable,
       readAheadErrors: this.settings.pageCache.errors ?? 0,
+      commitRetries: this.settings.commitRetries?.() ?? 0,
       diskFreeBytes: spaceMonitor.free,
       diskBytes: spaceMonitor.total,
       bytesForMoves: spaceMonitor.bytesForMoves,

@@ -37,7 +37,7 @@ export async function openStoreFolder(options: StoreFolderOptions): Promise<Stor
     const state = await LmdbStateTable.open(stateFolder, isNew, limits.batchEntries);
     opened.state = state;
     for (const changed of [folder, stateFolder]) await syncFolder(changed);
-    const { copyOnWrite } = state;
+    const { copyOnWrite, retries } = state;
     if (copyOnWrite === 'unset')
       options.logger.warn(
         { folder },
@@ -50,6 +50,7 @@ export async function openStoreFolder(options: StoreFolderOptions): Promise<Stor
       ...options,
       log,
       ...compacting,
+      commitRetries: () => retries.count,
       limits: { ...limits, ...options.limits },
       disk: {
         name: folder,
@@ -69,7 +70,10 @@ export async function openStoreFolder(options: StoreFolderOptions): Promise<Stor
 }
 
 export interface StoreFolderOptions
-  extends Omit<StoreOptions, 'log' | 'state' | 'compaction' | 'pageCache' | 'release' | 'disk' | 'failed'> {
+  extends Omit<
+    StoreOptions,
+    'log' | 'state' | 'compaction' | 'pageCache' | 'commitRetries' | 'release' | 'disk' | 'failed'
+  > {
   readonly folder: string;
   /** Paces compactions together with the node's other background jobs. Default: a new one. */
   readonly pacer?: Pacer;

@@ -10,6 +10,8 @@ export interface StoreOptions {
   readonly compaction?: Compaction | undefined;
   /** Default: the state table is always in memory. */
   readonly pageCache?: PageCache | undefined;
+  /** How often a commit to the state table or a copy of it was tried again. Default: never. */
+  readonly commitRetries?: () => number;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly checksum32: Checksum32;

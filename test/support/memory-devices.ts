@@ -2,6 +2,7 @@
  * The store's devices in memory: they simulate power cuts, and a test or simulator controls when operations take
  * effect.
  */
+import { invariant } from '../../src/core/invariant.ts';
 import type {
   LogDevice,
   LogSegment,
@@ -192,8 +193,13 @@ class MemorySegment implements LogSegment {
   }
 }
 
-/** The state table in memory: only committed data survives a power cut. */
+/**
+ * The state table in memory: only committed data survives a power cut. A commit fails while a cursor is open, which with
+ * LMDB happens only by chance.
+ */
 export class MemoryStateTable implements RebuildableTable {
+  private openCursors = 0;
+
   constructor(
     private readonly settle: Settle = () => Promise.resolve(),
     /** Keys as Latin-1 strings, which compare like bytes. */
@@ -212,15 +218,23 @@ export class MemoryStateTable implements RebuildableTable {
     for (const entry of this.records) if (entry[0] >= from && entry[0] < to) found.push(entry);
     found.sort(([a], [b]) => (a < b ? -1 : 1));
     if (isReverse) found.reverse();
-    for (const [key, value] of found) yield { key: nameOf(key), value: Buffer.from(value) };
+    this.openCursors++;
+    try {
+      for (const [key, value] of found) yield { key: nameOf(key), value: Buffer.from(value) };
+    } finally {
+      this.openCursors--;
+    }
   }
 
-  keys(start: Uint8Array, end: Uint8Array): Iterable<Uint8Array> {
+  *keys(start: Uint8Array, end: Uint8Array): Iterable<Uint8Array> {
     const [from, to] = [textOf(start), textOf(end)];
-    return [...this.records.keys()]
-      .filter((key) => key >= from && key < to)
-      .sort()
-      .map(nameOf);
+    const found = [...this.records.keys()].filter((key) => key >= from && key < to).sort();
+    this.openCursors++;
+    try {
+      for (const key of found) yield nameOf(key);
+    } finally {
+      this.openCursors--;
+    }
   }
 
   async rebuild(salvage: Salvage): Promise<void> {
@@ -260,6 +274,7 @@ export class MemoryStateTable implements RebuildableTable {
   async write(batch: readonly StateWrite[]): Promise<void> {
     const addedBytes = batch.reduce((sum, { key, value }) => sum + this.growthBy(textOf(key), value), 0);
     await this.settle('commit', addedBytes);
+    invariant(this.openCursors === 0, 'no cursor of the state table spans a commit');
     for (const { key, value } of batch) this.set(textOf(key), value);
   }
 

@@ -12,6 +12,7 @@ import {
   withFileInMemory,
   writeZeros,
 } from '../disk.ts';
+import { type CommitRetries, FreeListWorkarounds } from './free-list-workarounds.ts';
 import { LargeValues } from './large-values.ts';
 import {
   addedByRemovalsMax,
@@ -26,7 +27,7 @@ import {
   writtenPagesMax,
 } from './lmdb-file.ts';
 import type { Extent } from './read-ahead.ts';
-import { isBefore, keyAfter, STORE_KEY } from './state-format.ts';
+import { EVERYTHING, isBefore, keyAfter } from './state-format.ts';
 
 export const STATE_FILE = 'state.mdb';
 
@@ -53,6 +54,7 @@ export interface ColdReads {
 export class LmdbStateTable implements CountedTable {
   coldReads: ColdReads = { isCold: () => false, errors: 0 };
   private readonly largeValues: LargeValues;
+  private readonly workarounds: FreeListWorkarounds;
   /** The number of free pages at the latest {@link releasePages}. */
   private freePages = 0;
   private readonly prefetches = new Set<Promise<void>>();
@@ -69,8 +71,10 @@ export class LmdbStateTable implements CountedTable {
 
     /** Whether writing to allocated pages needs free disk space. */
     readonly copyOnWrite: CopyOnWrite,
+    readonly retries: CommitRetries,
     file: FileHandle,
   ) {
+    this.workarounds = new FreeListWorkarounds(() => this.rewriteRecord(), retries);
     this.largeValues = new LargeValues(file, () => void this.coldReads.errors++);
   }
 
@@ -79,7 +83,7 @@ export class LmdbStateTable implements CountedTable {
     folder: string,
     isNew: boolean,
     removals: number,
-    { name = STATE_FILE, isReadWhole = false } = {},
+    { name = STATE_FILE, isReadWhole = false, retries = { count: 0 } } = {},
   ): Promise<LmdbStateTable> {
     await mkdir(folder, { recursive: true });
     const path = join(folder, name);
@@ -100,7 +104,8 @@ export class LmdbStateTable implements CountedTable {
         maxReaders: 32,
       }),
     );
-    return new LmdbStateTable(path, database, fileBytes, removals, await copyOnWriteOf(path), await openFile(path));
+    const copyOnWrite = await copyOnWriteOf(path);
+    return new LmdbStateTable(path, database, fileBytes, removals, copyOnWrite, retries, await openFile(path));
   }
 
   /** Copies the value to Node's shared slab. `getBinary` would allocate an array: 1 us more, of 2.6 per read. */
@@ -120,7 +125,7 @@ export class LmdbStateTable implements CountedTable {
 
   private async fetchPages(keys: readonly Uint8Array[]): Promise<void> {
     // The search for a key's successor ends in the same leaf, but does not touch a large value page by page.
-    await this.database.prefetch(keys.map(keyAfter));
+    await this.touch(keys.map(keyAfter));
     const touched: Uint8Array[] = [];
     const extents: Extent[] = [];
     for (const key of keys) {
@@ -129,9 +134,13 @@ export class LmdbStateTable implements CountedTable {
       if (suitsPrefetch(extent)) touched.push(key);
       else extents.push(extent);
     }
-    await this.database.prefetch(touched);
+    await this.touch(touched);
     // The caller has only one thread of the pool.
     for (const extent of extents) await this.largeValues.read(extent);
+  }
+
+  private touch(keys: Uint8Array[]): Promise<void> {
+    return this.workarounds.trackReader(this.database.prefetch(keys));
   }
 
   /** Call it before the file is truncated: a thread that touched a page beyond its end would kill the process. */
@@ -170,9 +179,21 @@ export class LmdbStateTable implements CountedTable {
   }
 
   async write(batch: readonly StateWrite[]): Promise<void> {
-    const checks: Promise<boolean>[] = [];
     try {
       await this.preallocate(batch);
+      const areMissing = await this.workarounds.commit(() => this.transact(batch));
+      if (!areMissing.includes(true)) return;
+      for (const [i, write] of batch.filter(({ onMissing }) => onMissing).entries())
+        if (areMissing[i]) write.onMissing?.();
+    } catch (error) {
+      throw explained(error);
+    }
+  }
+
+  /** Resolves to whether the key was missing, for each write that has `onMissing`. */
+  private async transact(batch: readonly StateWrite[]): Promise<readonly boolean[]> {
+    const checks: Promise<boolean>[] = [];
+    try {
       const committed = this.database.batch(() => {
         for (const { key, value, isLast, onMissing } of batch) {
           if (onMissing !== undefined) checks.push(this.database.ifNoExists(key, doNothing));
@@ -184,12 +205,21 @@ export class LmdbStateTable implements CountedTable {
       });
       const [, areMissing] = await Promise.all([committed, Promise.all(checks)]);
       this.largeValues.forgetPages();
-      if (!areMissing.includes(true)) return;
-      for (const [i, write] of batch.filter(({ onMissing }) => onMissing).entries())
-        if (areMissing[i]) write.onMissing?.();
+      return areMissing;
     } catch (error) {
-      throw explained(await reasonOf(error));
+      throw await reasonOf(error);
     }
+  }
+
+  /**
+   * Commits the first record unchanged: `STORE_KEY`, except in a backup or a freshly restored table, which lack it. A new
+   * key could break the appends of a copy, and no space is allocated for a large value.
+   */
+  private async rewriteRecord(): Promise<void> {
+    const [first] = this.database.getRange({ start: EVERYTHING[0], end: EVERYTHING[1] });
+    if (first === undefined || first.value.length > REWRITTEN_BYTES_MAX) return;
+    await this.transact([first]);
+    this.database.resetReadTxn();
   }
 
   get entries(): number {
@@ -244,12 +274,7 @@ export class LmdbStateTable implements CountedTable {
    * space right after removals have freed some within the file.
    */
   private async releasePages({ free }: PageCounts): Promise<void> {
-    const record = free > this.freePages ? this.get(STORE_KEY) : undefined;
-    if (record !== undefined) {
-      await this.database.put(STORE_KEY, record);
-      this.database.resetReadTxn();
-      this.largeValues.forgetPages();
-    }
+    if (free > this.freePages) await this.workarounds.changeList();
     this.freePages = free;
   }
 
@@ -313,6 +338,7 @@ function doNothing(): void {}
 const APPEND = { append: true } as unknown as number;
 /** With this much free, no other process fills the disk during one transaction. */
 const AMPLE_BYTES = 256 << 20;
+const REWRITTEN_BYTES_MAX = 8192;
 const MAP_BYTES = 2 ** 38;
 /** Space that counts as free, but that a copy-on-write file system may need for its own trees. */
 const COPIED_BYTES = 2 << 20;
@@ -320,17 +346,7 @@ const COPIED_BYTES = 2 << 20;
 /** LMDB's errors for a damaged tree. lmdb-js reports a batch's last error, which is `BAD_TXN` after any of them. */
 const DAMAGE = /^MDB_(PAGE_NOTFOUND|CORRUPTED|CURSOR_FULL|PAGE_FULL|PROBLEM|BAD_TXN)/;
 
-/**
- * lmdb-js 3.5.9 tests the size of a free-list record before it tests whether the record was found. So a commit to an
- * intact file can fail with this text, and with `BAD_TXN`.
- */
-const FALSE_ALARM = 'reserved freelist had a data entry with zero-size';
-
-export function explained(error: unknown): unknown {
-  if (error instanceof Error && error.message.includes(FALSE_ALARM))
-    return new Error('LMDB could not save its list of free pages: keep the data folder, and start the node again', {
-      cause: error,
-    });
+function explained(error: unknown): unknown {
   const name = error instanceof Error ? DAMAGE.exec(error.message)?.[0] : undefined;
   if (name === undefined) return error;
   const detail = `Stored data is damaged: a page of the state file cannot be changed (${name}).`;

@@ -77,7 +77,7 @@ export class StateFiles {
     } finally {
       await file.close();
     }
-    return LmdbStateTable.open(this.folder, false, this.removals, { name: COPY_FILE });
+    return LmdbStateTable.open(this.folder, false, this.removals, { name: COPY_FILE, retries: this.table.retries });
   }
 
   private async rename(original: FileHandle): Promise<void> {

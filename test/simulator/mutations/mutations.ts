@@ -9,6 +9,7 @@ import { CONTENT_MUTATIONS } from './content-mutations.ts';
 import { CONTEXT_MUTATIONS } from './context-mutations.ts';
 import { DATA_TYPE_MUTATIONS } from './data-type-mutations.ts';
 import { FEED_MUTATIONS } from './feed-mutations.ts';
+import { FREE_LIST_MUTATIONS } from './free-list-mutations.ts';
 import { HINT_MUTATIONS } from './hint-mutations.ts';
 import { INDEX_MUTATIONS } from './index-mutations.ts';
 import { LOST_RECORD_MUTATIONS } from './lost-record-mutations.ts';
@@ -47,6 +48,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...HINT_MUTATIONS,
   ...WRITE_QUORUM_MUTATIONS,
   ...STORAGE_MUTATIONS,
+  ...FREE_LIST_MUTATIONS,
   ...MEMBERSHIP_MUTATIONS,
   ...OWNERSHIP_MUTATIONS,
   ...RAFT_MUTATIONS,
