@@ -47,9 +47,9 @@ export const CONTEXT_MUTATIONS: readonly Mutation[] = [
     name: "a write's context covers the values and members that others have added",
     find: '!outlivesValue(sibling))',
     replace: '!outlivesValue(sibling)) return context; if (false)',
-    features: ['crdts'],
-    checkers: ['data types', 'acknowledgements'],
-    seedsMax: 40,
+    scenario: 'a client removes, with the context of its write, a member that it has not seen',
+    checkers: ['data types'],
+    seedsMax: 1,
   },
   {
     ...OF_WRITES,

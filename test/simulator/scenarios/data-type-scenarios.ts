@@ -195,6 +195,27 @@ function incrementedUnheard(): Plan {
   );
 }
 
+/** A client reads a set and adds to it. Another has added `a` in between, which the first one's removal must spare. */
+function removedWithContextOfWrite(): Plan {
+  const step = (kind: 'add' | 'remove', member: string): readonly Step[] => [{ kind, field: '', member }];
+  return typed(
+    39,
+    2000 + ROUNDS * 200,
+    rounds(ROUNDS, 200, (atMs, round): readonly Ask[] => {
+      const ask = (afterMs: number, steps: readonly Step[]): Ask =>
+        change(atMs + afterMs, round % 3, 'set', 2 * round, steps);
+      return [
+        ask(0, step('add', 'c')),
+        { ...ask(30, []), kind: 'get' },
+        ask(60, step('add', 'a')),
+        { ...ask(90, step('add', 'b')), context: 'seen' },
+        { ...ask(120, step('remove', 'a')), context: 'seen' },
+      ];
+    }),
+    [],
+  );
+}
+
 /** Each value is read until it is over, and for a while after that. */
 function expiring(): Plan {
   const types = ['counter', 'set', 'map'] as const;
@@ -224,4 +245,5 @@ export const DATA_TYPE_SCENARIOS: Scenarios = [
   ['counters, sets and maps expire', expiring()],
   ['a counter in a map is removed while others add to it', removedAndGrown()],
   ['the other owners miss one of several increments', incrementedUnheard()],
+  ['a client removes, with the context of its write, a member that it has not seen', removedWithContextOfWrite()],
 ];
