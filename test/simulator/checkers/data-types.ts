@@ -11,12 +11,20 @@ import type { ObjectKey } from '../../../src/core/ids.ts';
 import { permanent, visible } from '../../../src/core/reduction/reduction.ts';
 import { isRemoval } from '../../../src/core/versions/encoded-version.ts';
 import type { Simulation } from '../simulation.ts';
-import { digitsShown, type Fields, fieldsOf, isBrief, type TypedEvent } from '../workloads/data-types.ts';
+import {
+  type DataTypes,
+  digitsShown,
+  type Fields,
+  fieldsOf,
+  isBrief,
+  type TypedEvent,
+} from '../workloads/data-types.ts';
 import { digitsOf } from '../workloads/typed-operations.ts';
 import type { Machine } from '../world/machine.ts';
 import { whyStillStored } from './wrong-clocks.ts';
 
 const CHECKER = 'data types';
+const TAKING_STEPS: readonly Step['kind'][] = ['remove', 'add', 'assign'];
 
 interface Copy {
   readonly machine: Machine;
@@ -80,7 +88,7 @@ function checkKey(simulation: Simulation, key: ObjectKey): void {
   }
   if (lost.length > 0) simulation.tally.excused(CHECKER, 'the write was not acknowledged', lost.length);
   simulation.tally.judged(CHECKER, events.length);
-  const expected = new Expected(simulation, key, events, lost);
+  const expected = new Expected(dataTypes, key, events, lost);
   for (const { machine, siblings } of copies) {
     if (duplicateIncrements(decodeEntries(siblings)).length > 0) simulation.tally.note('an increment was in two sums');
     const [value] = mergedValues(visible(siblings, NO_TIMESTAMP, 0));
@@ -97,14 +105,14 @@ function checkKey(simulation: Simulation, key: ObjectKey): void {
  * What the writes that have taken effect come to. One that a power cut has taken (`lost`) may have had its effect all the
  * same, through a later one that had seen it. So what it has added or removed may be there or not.
  */
-class Expected {
+export class Expected {
   /** Members and registers. */
   private readonly parts: readonly DecodedEntry[];
   /** Those of them that no lost write has added or removed, and that cannot be hidden. */
   private readonly certain: readonly DecodedEntry[];
 
   constructor(
-    private readonly simulation: Simulation,
+    private readonly dataTypes: Pick<DataTypes, 'operations' | 'sent' | 'known' | 'requestOf' | 'precedes'>,
     private readonly key: ObjectKey,
     private readonly events: readonly TypedEvent[],
     private readonly lost: readonly TypedEvent[],
@@ -127,14 +135,24 @@ class Expected {
   private mayBeHidden(one: DecodedEntry, gone: readonly DecodedEntry[], sure: readonly DecodedEntry[]): boolean {
     const hasGoneTwin = (part: DecodedEntry): boolean => gone.some((other) => this.areTwins(part, other));
     if (!hasGoneTwin(one)) return false;
-    const { operations } = this.simulation.dataTypes;
-    const isRemovedBy = ({ isDelete, request }: TypedEvent): boolean =>
-      isDelete ||
-      operations.some(
-        ({ id, steps }) => id === request && steps.some((step) => step.kind === 'remove' && takesAway(step, one)),
-      );
     const isReplaced = sure.some((other) => isLike(one, other) && !hasGoneTwin(other));
-    return isReplaced || [...this.events, ...this.lost].some(isRemovedBy);
+    return isReplaced || this.dependsOnRemoval(one, [...gone, ...sure]);
+  }
+
+  /**
+   * Whether a client has removed a twin of the part, or a part that has replaced such a twin, and so on. A removal that
+   * has seen none of them, such as an earlier one, hides nothing.
+   */
+  private dependsOnRemoval(one: DecodedEntry, all: readonly DecodedEntry[]): boolean {
+    const events = [...this.events, ...this.lost];
+    const reached = new Set([one]);
+    for (const part of reached) {
+      if (events.some((event) => this.removes(event, part, ['remove']))) return true;
+      const successors = events.filter((event) => this.removes(event, part)).flatMap(({ added }) => added);
+      for (const other of all)
+        if (this.areTwins(part, other) || (isLike(part, other) && successors.includes(other))) reached.add(other);
+    }
+    return false;
   }
 
   private areTwins(one: DecodedEntry, other: DecodedEntry): boolean {
@@ -178,7 +196,7 @@ class Expected {
   }
 
   private differenceOfSums(field: string, content: unknown): string | undefined {
-    const { dataTypes } = this.simulation;
+    const { dataTypes } = this;
     const found = digitsOf(typeof content === 'number' ? content : 0);
     if (found === undefined) return `${content}, which no increments come to`;
     const counted = new Set(this.events.flatMap((event) => event.counted));
@@ -201,7 +219,7 @@ class Expected {
    * write may cover one of several sums that have the same increment, which then has gone from all.
    */
   private removedFrom(field: string, event: TypedEvent): readonly number[] {
-    const { dataTypes } = this.simulation;
+    const { dataTypes } = this;
     const { request, shown, left, isDelete } = event;
     const read = readBy(event);
     if (request === undefined) {
@@ -224,8 +242,9 @@ class Expected {
       .flatMap(digitsShown);
   }
 
-  private removes(event: TypedEvent, one: DecodedEntry): boolean {
-    const { dataTypes } = this.simulation;
+  /** Whether the event takes the part away: as a delete, or by a step of one of these kinds. */
+  private removes(event: TypedEvent, one: DecodedEntry, kinds = TAKING_STEPS): boolean {
+    const { dataTypes } = this;
     const { request, before } = event;
     const isHeld = before.some(({ sibling }) => formatDot(sibling.dot) === formatDot(one.sibling.dot));
     const read = readBy(event);
@@ -239,7 +258,8 @@ class Expected {
     const isWinner = (): boolean =>
       event.added.some((own) => isLike(own, one) && own.timestamp < one.timestamp) &&
       !dataTypes.precedes(this.requestOf(one), request);
-    return steps.some((step) => takesAway(step, one) && (step.kind === 'remove' ? isSeen : isHeld && !isWinner()));
+    const taking = steps.filter((step) => kinds.includes(step.kind) && takesAway(step, one));
+    return taking.some((step) => (step.kind === 'remove' ? isSeen : isHeld && !isWinner()));
   }
 }
 
