@@ -111,6 +111,11 @@ export class Client {
     return this.cluster.nowMs;
   }
 
+  /** Whether an attempt at the write has met an owner that lacked writes which it had seen. No response tells that. */
+  wasStoredBehind(idempotencyKey: string): boolean {
+    return this.cluster.storedBehind.has(idempotencyKey);
+  }
+
   /** Returns the context, unless the read has failed or may be stale. */
   async read(node: Machine, key: Key): Promise<string | undefined> {
     const response = await this.send(node, key.subject, { method: 'GET', target: pathOf(key.address) }, READ_STATUSES);

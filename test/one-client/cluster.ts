@@ -1,6 +1,7 @@
 import { Duplex } from 'node:stream';
 import { setImmediate as nextTick } from 'node:timers/promises';
 import { Registry } from 'prom-client';
+import { subtract } from '../../src/core/causality/dot-set.ts';
 import type { ObjectKey } from '../../src/core/ids.ts';
 import { DEFAULT_HTTP_LIMITS } from '../../src/http/http-limits.ts';
 import { createHttpServer, type HttpServer } from '../../src/http/server.ts';
@@ -8,6 +9,7 @@ import type { Node } from '../../src/node/node.ts';
 import type { Hashes } from '../../src/system/hash.ts';
 import { configOf } from '../simulator/planning/cluster-shape.ts';
 import { Machine } from '../simulator/world/machine.ts';
+import type { Minted } from '../simulator/world/observed-store.ts';
 import { SimulatedNetwork } from '../simulator/world/simulated-network.ts';
 import { World, wallMsOf } from '../simulator/world/world.ts';
 import { parseResponses, requestBytes, type TestResponse } from '../support/http-server.ts';
@@ -43,6 +45,8 @@ export class Cluster {
   readonly machines: readonly Machine[];
   /** Called when a node stores a write under a new dot, before any other node can have received it. */
   onStore: ((machine: Machine, key: ObjectKey) => void) | undefined;
+  /** The `Idempotency-Key` of each write that a node has stored before it had received all that the write had seen. */
+  readonly storedBehind = new Set<string>();
   private readonly servers = new WeakMap<Node, HttpServer>();
 
   /** `log` gets the nodes' log lines. */
@@ -60,13 +64,20 @@ export class Cluster {
         ...{ startsAsPrevious: false, remembersWrites: true },
         observer: {
           ...{ stored: ignore, unreadable: ignore, noted: ignore, died: ignore },
-          minted: ({ key }) => this.onStore?.(machine, key),
+          minted: (event) => this.onMinted(machine, event),
           log: (node, level, message, fields) => log(`${node} ${level}: ${message} ${JSON.stringify(fields)}`),
           serving: (_, keys) => keys,
         },
       });
       return machine;
     });
+  }
+
+  private onMinted(machine: Machine, { key, partition, write }: Minted): void {
+    const { idempotencyKey, context = [] } = write ?? {};
+    const missed = subtract(context, machine.store?.causalClock(partition) ?? []);
+    if (idempotencyKey !== undefined && missed.length > 0) this.storedBehind.add(idempotencyKey);
+    this.onStore?.(machine, key);
   }
 
   /** The time on the client's clock, and on those of all nodes. */

@@ -73,10 +73,10 @@ export class NodeClientCalls {
     }
     // Without an `Idempotency-Key`, each attempt is a write of its own.
     if (id === undefined) for (const attempt of attempts) key.reference.apply({ ...write }, attempt);
-    else this.record(write, attempts, attempts.length > 2 || first?.route.delayMsMax !== 0);
+    else this.record(write, id, attempts, attempts.length > 2 || first?.route.delayMsMax !== 0);
   }
 
-  private record(write: WriteRequest, attempts: readonly Attempt[], mayBeginLate: boolean): void {
+  private record(write: WriteRequest, id: string, attempts: readonly Attempt[], mayBeginLate: boolean): void {
     const { reference, address } = this.key;
     const [first, last] = [attempts[0], attempts.at(-1)];
     if (first === undefined || first === last || last?.outcome !== 'exact') {
@@ -87,7 +87,7 @@ export class NodeClientCalls {
     const expiry = first.expiry && last.expiry && hullOf([{ ...first.expiry, toMs: last.expiry.toMs }, last.expiry]);
     const leftovers = {
       hasElements: address.type !== 'value',
-      alsoRemoves: write.alsoRemoves === true,
+      removesUnseen: () => write.alsoRemoves === true && this.client.wasStoredBehind(id),
       mayRemoveExpiry: mayBeginLate && address.type === 'counter' && expiry?.toMs === NEVER.toMs,
     };
     reference.applyRetried(write, { outcome: 'exact', expiry, period }, leftovers);

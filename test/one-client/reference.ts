@@ -1,6 +1,6 @@
 /**
  * What one key may hold, for a client that waits for each response. It is written from the manual, and knows only what
- * responses have said.
+ * responses have said, and {@link Leftovers.removesUnseen}.
  *
  * A key is a list of items: values, increments, members of sets, fields of maps. While every write is acknowledged
  * without fallbacks, the list is exact, as in a map in memory. Any other write leaves items in doubt, which a read may
@@ -47,8 +47,11 @@ export interface Attempt {
 export interface Leftovers {
   /** The write is to a set or map, whose element can return if the attempts have replaced different entries. */
   readonly hasElements: boolean;
-  /** The write also removes a member. Its additions can then return if its owner had missed an earlier write. */
-  readonly alsoRemoves: boolean;
+  /**
+   * Whether the write also removes a member, at an owner that had not received all writes that the removal had seen.
+   * Its additions can then return. An attempt that begins late makes this true afterwards.
+   */
+  readonly removesUnseen: () => boolean;
   /** The write increments a plain counter without any `ttl`, and the attempt may begin late. */
   readonly mayRemoveExpiry: boolean;
 }
@@ -68,7 +71,11 @@ interface Entry extends Item {
   /** `eventually`: once the replicas have converged. */
   removed: 'no' | 'perhaps' | 'eventually';
   expiry: Expiry;
+  /** No read may show the item while this is false. Default: true. */
+  readonly isPossible?: () => boolean;
 }
+
+type Returning = Item & Pick<Entry, 'isPossible'>;
 
 export class Reference {
   private entries: Entry[] = [];
@@ -93,18 +100,19 @@ export class Reference {
    */
   applyRetried(write: Write, attempt: Attempt, leftovers: Leftovers): void {
     const { expiry = NEVER, period } = attempt;
-    const mayReturn = write.adds.flatMap((item) => {
-      if (typeof item.value === 'number') return [{ ...item, value: 0 }];
+    const mayReturn = write.adds.flatMap((item): Returning | [] => {
+      if (typeof item.value === 'number') return { ...item, value: 0 };
       if (!leftovers.hasElements) return [];
       this.duplicates.push(item);
-      return this.hasUncheckedWrite || leftovers.alsoRemoves || this.mayDiffer(write, item) ? [item] : [];
+      if (this.hasUncheckedWrite || this.mayDiffer(write, item)) return item;
+      return { ...item, isPossible: leftovers.removesUnseen };
     });
     this.apply(write, attempt);
     this.allowReturn(mayReturn, expiry);
     if (leftovers.mayRemoveExpiry) this.pending.push([NO_CHANGE, { outcome: 'unknown', expiry: NEVER, period }]);
   }
 
-  private allowReturn(items: readonly Item[], expiry: Expiry): void {
+  private allowReturn(items: readonly Returning[], expiry: Expiry): void {
     const doubt = { write: undefined, stored: STORED.perhaps, removed: 'perhaps', expiry } as const;
     this.entries.push(...items.map((item) => ({ ...item, ...doubt })));
   }
@@ -200,7 +208,7 @@ export class Reference {
       stored: STORED.allOwners,
       // Last write wins drops all siblings but one, if the bucket changes to it.
       removed: hasSiblings && item.field === VALUE ? 'perhaps' : 'no',
-      expiry: expiry ?? hullOf(this.entries.filter((entry) => isPartOf(entry, item)).map((entry) => entry.expiry)),
+      expiry: expiry ?? hullOf(this.possibleEntries.filter((one) => isPartOf(one, item)).map((one) => one.expiry)),
     }));
     for (const [write, isAcknowledged] of this.inDoubt) if (isAcknowledged) this.applied.add(write);
     this.inDoubt.clear();
@@ -223,10 +231,14 @@ export class Reference {
     }
   }
 
+  private get possibleEntries(): readonly Entry[] {
+    return this.entries.filter(({ isPossible }) => isPossible?.() ?? true);
+  }
+
   /** The items that a read without fallbacks must show, and those that it may. */
   private visible(period: Period, hasConverged: boolean) {
     const needed = hasConverged ? STORED.somewhere : STORED.majority;
-    const possible = this.entries.filter(
+    const possible = this.possibleEntries.filter(
       (entry) => !isExpired(entry, period) && !(hasConverged && entry.removed === 'eventually'),
     );
     const certain = possible.filter(

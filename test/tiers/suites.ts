@@ -25,7 +25,7 @@ export const SUITES: readonly Suite[] = [
     name: 'unit',
     tier: 'quick',
     paths: [
-      ...['src/', 'test/costs/', 'test/gate/', 'test/simulator/', 'test/support/', 'test/tiers/'],
+      ...['src/', 'test/costs/', 'test/gate/', 'test/one-client/', 'test/simulator/', 'test/support/', 'test/tiers/'],
       ...['test/deploy.', 'test/engines.', 'test/mutation-list.', 'test/reference-pages.', 'test/tidy.'],
       'test/simulator/runs/first-seeds.',
     ],
