@@ -45,7 +45,7 @@ function metricsIn(registry: Registry) {
   };
 }
 
-function membershipMetrics({ gauge, flag, total, duration }: Metrics, { api, membership }: Node): void {
+function membershipMetrics({ gauge, flag, total, duration }: Metrics, { api, membership, hlc }: Node): void {
   const raft = (figure: 'term' | 'commit' | 'applied') => () => membership.raftMetrics?.[figure] ?? 0;
   flag(
     'ready',
@@ -82,6 +82,11 @@ function membershipMetrics({ gauge, flag, total, duration }: Metrics, { api, mem
     'clock_lead',
     'The clock of this node minus that of most nodes. Beyond 0.5 in either direction it is not used.',
     () => membership.peerClocks.skewMs,
+  );
+  gauge(
+    'expiry_delay_seconds',
+    'How much later than their ttl new values and locks expire, after the time was set back. Also how long that lasts.',
+    () => hlc.leadMs / 1000,
   );
 }
 

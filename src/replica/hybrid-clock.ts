@@ -68,6 +68,11 @@ export class HybridClock {
     return this.isFarAhead(this.last, NO_TIMESTAMP);
   }
 
+  /** How far this clock is ahead of the time, and so how much later a new value expires. Never negative. */
+  get leadMs(): number {
+    return Math.max(0, timestampMs(this.last) - Math.floor(this.nowMs()));
+  }
+
   /**
    * Brings the clock up to date, and returns whether it has reached `target`. A clock that is ahead stands still until
    * the time catches up, which can take hours. Repeated calls let it run to `target`, no faster than real time.

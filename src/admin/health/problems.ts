@@ -12,6 +12,7 @@ import { SKEW_MS_MAX } from '../../membership/failure-detection/peer-clocks.ts';
 import type { Membership } from '../../membership/membership.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { CATCHING_UP } from '../../membership/serving-state.ts';
+import { expiresLate } from '../../replica/expiry/late-expiry.ts';
 import type { RequestHistory } from '../request-history.ts';
 import type { SeenMember, SeenMembers } from '../seen-members.ts';
 import { hasCorruptReplicas, ownersAhead } from '../sync-view.ts';
@@ -168,7 +169,7 @@ const TRANSIENT: ProblemKinds<SeenMember> = {
   },
 };
 
-/** Problems of this node's data, its clients and its hints, which no other node can see. */
+/** Problems of this node's data, its clients, its hints and its hybrid clock, which no other node can see. */
 const OWN: ProblemKinds<HealthContext> = {
   'damaged-hints': {
     applies: ({ node }) => node.hints.damaged.count > 0,
@@ -207,6 +208,16 @@ const OWN: ProblemKinds<HealthContext> = {
     problem: (id, { node }) => `${id} has lacked data of ${ownersAhead(node).join(', ')} for minutes`,
     effect: () => 'reads with r=1 may show old values',
     action: (id) => `Look at the log, the load and the network of ${id}`,
+  },
+  'late-expiry': {
+    applies: ({ node }) => expiresLate(node.hlc),
+    problem: (id) => `the time of ${id} was set back`,
+    effect: (_, __, ___, { node }) => {
+      const lead = formatDuration(node.hlc.leadMs);
+      return `new values and locks expire ${lead} late; the delay shrinks, and ends in about ${lead}`;
+    },
+    action: () =>
+      "Check the clocks, and wait: a restart does not help. For a step of years, see the package's docs/troubleshooting.md#the-time-was-set-back",
   },
   draining: {
     applies: ({ membership }) => membership.isDraining,

@@ -19,6 +19,7 @@ import { SpentReceipts } from '../../repair/anti-entropy/spent-receipts.ts';
 import { HintedHandoff } from '../../repair/hinted-handoff/hinted-handoff.ts';
 import { OwnershipSteps } from '../../repair/rebalancing/ownership-steps.ts';
 import { Expiry } from '../../replica/expiry/expiry.ts';
+import { LateExpiryLog } from '../../replica/expiry/late-expiry.ts';
 import { OutageEnd } from '../../replica/expiry/outage-end.ts';
 import { ReceiptLimits } from '../../replica/expiry/receipt-limits.ts';
 import type { Calls } from '../../rpc/calls.ts';
@@ -49,7 +50,7 @@ interface Hooks {
 /** The background work on replicas: expiry, ownership changes, anti-entropy and hinted handoff. */
 export function createRepairLayer(
   { config, membership, common, nowMs }: NodeBase,
-  { replicas, hints, recovery, admit, ingest, lwwUntilOf }: ReplicaLayer,
+  { replicas, hints, recovery, admit, ingest, lwwUntilOf, hlc }: ReplicaLayer,
   sync: SyncState,
   calls: Calls,
   hooks: Hooks,
@@ -72,6 +73,7 @@ export function createRepairLayer(
           ({ id }) => id !== common.self && !common.detector.isUp(id, common.clock.monotonicMs()),
         ) === true,
     }),
+    lateExpiry: new LateExpiryLog(hlc, common.logger),
     lwwUntil: lwwUntilOf,
     hasTouches: (key) => membership.view?.state.buckets.get(bucketOf(key))?.touchedSince !== undefined,
     confirmView: (done) => void common.confirmView().then(done),

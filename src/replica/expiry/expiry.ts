@@ -11,6 +11,7 @@ import type { HintStore } from '../hints/hint-store.ts';
 import type { DropConditions, Dropped, PartitionReplica } from '../partition/partition-replica.ts';
 import { rethrowIfBug } from '../partition/record-errors.ts';
 import type { DueKey, ExpiryIndex } from './expiry-index.ts';
+import type { LateExpiryLog } from './late-expiry.ts';
 import type { OutageEnd } from './outage-end.ts';
 import type { ReceiptLimits } from './receipt-limits.ts';
 import type { RetainedData } from './retained-data.ts';
@@ -22,6 +23,7 @@ export interface ExpiryDeps {
   };
   readonly retained: Pick<RetainedData, 'countNext' | 'update' | 'release'>;
   readonly outageEnd: Pick<OutageEnd, 'poll' | 'isAwaited'>;
+  readonly lateExpiry?: Pick<LateExpiryLog, 'poll'>;
   readonly hints: Pick<HintStore, 'hintsOf' | 'reduce'>;
   readonly lwwUntil: (key: ObjectKey) => Timestamp;
   /** Whether the key's bucket has touches (rule latest-touch-wins). */
@@ -148,6 +150,7 @@ export class Expiry {
 
   /** Returns true if more than `keysMax` keys may be due. */
   private poll(keysMax: number): boolean {
+    this.deps.lateExpiry?.poll();
     // Counting drops nothing, so it need not wait until this node trusts its time.
     const isCounting = this.deps.retained.countNext(keysMax);
     const nowMs = this.deps.nowMs();

@@ -2,6 +2,7 @@ import { Registry } from 'prom-client';
 import { expect, it } from 'vitest';
 import { registerNodeMetrics } from '../../../src/node/node-metrics.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
+import { put } from '../../support/requests.ts';
 import { projectFile } from '../../tidy/project-files.ts';
 
 it('every metric in milliseconds is deprecated, and has a successor in seconds', async () => {
@@ -22,6 +23,20 @@ it('every metric in milliseconds is deprecated, and has a successor in seconds',
     );
   }
   expect(valuesOf('quorate_clock_lead_seconds')?.[0]?.value).toBeCloseTo(60, 0);
+});
+
+it('a metric says how late new values expire after the time was set back', async () => {
+  const cluster = new InProcessCluster({ nodes: 1, n: 1 });
+  await cluster.start();
+  const registry = new Registry();
+  registerNodeMetrics(registry, cluster.node('n1'), cluster.store('n1'), { lost: 0 });
+  const delay = async () => (await registry.getSingleMetric('quorate_expiry_delay_seconds')?.get())?.values[0]?.value;
+  await cluster.settle(cluster.node('n1').api.keys.write(put('k', 'v')));
+  cluster.wallAheadMs.set('n1', -60_000);
+  await cluster.pass(10_000);
+  expect(await delay()).toBeCloseTo(50, 0);
+  await cluster.pass(51_000);
+  expect(await delay()).toBe(0);
 });
 
 it('every count since the start is a counter, and its deprecated gauge has the same value', async () => {

@@ -23,6 +23,14 @@ export const VERSION_MUTATIONS: readonly Mutation[] = [
     features: ['special-buckets'],
   },
   {
+    name: 'nothing warns that values expire late after the time was set back',
+    rule: 'fixed-expiry',
+    file: 'replica/hybrid-clock.js',
+    find: 'timestampMs(this.last) - Math.floor(this.nowMs())',
+    replace: '0',
+    test: 'test/integration/admin/late-expiry.test.ts',
+  },
+  {
     name: 'where the last write wins, the first one does',
     rule: 'causal-timestamps',
     file: 'core/reduction/value.js',
