@@ -20,7 +20,6 @@ export const EXCUSES = {
   'the late attempt began a new value': 'The late attempt has begun a new set or map',
   'the operation removed what its owner lacked': 'its owner had not yet received all writes that the removal had seen',
   'an attempt had no majority': 'restore a removed element, or set an earlier `ttl` again',
-  'an element returned during an upgrade': 'lists the faults that remain until all nodes run this release',
   'the write was not acknowledged': 'A write that timed out may still have been applied',
   'a disk lost data silently': 'Disks must keep what they have flushed, or report an error',
   'a damaged record hid its expiry': 'the space of an expiring value that was damaged on disk',

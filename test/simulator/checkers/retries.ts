@@ -158,7 +158,6 @@ class RetryChecker {
   private whyBack({ call, step }: Update, { dots }: Read): Excuse | undefined {
     const { copies } = call;
     if (step.kind === 'increment' || copies.length < 2) return undefined;
-    if (this.simulation.plan.shape.upgraded !== undefined) return 'an element returned during an upgrade';
     const survivors = copies.filter(({ added }) => added.some((dot) => dots.includes(dot)));
     const differs = ({ replaced }: Copy): boolean =>
       replaced.length > 0 && copies.some((other) => other.replaced.join() !== replaced.join());
