@@ -283,6 +283,7 @@ export class Machine {
       () => node.membership.servingState.actor,
       (dot, asFallback) => writeOf(dot, asFallback),
       (partition, key) => node.replicas.of(partition).damaged.has(key),
+      this.disk,
     );
     if (!this.options.remembersWrites) store.takeLogged();
     const protocol = this.options.startsAsPrevious && this.lives === 1 ? PROTOCOL_VERSION_MIN : PROTOCOL_VERSION;

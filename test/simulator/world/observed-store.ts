@@ -19,6 +19,7 @@ import type { ObjectKey, Partition } from '../../../src/core/ids.ts';
 import { COUNTERS, decodeCounter } from '../../../src/replica/hints/fallback.ts';
 import { DELTAS, decodeHint } from '../../../src/replica/hints/hint-format.ts';
 import type { ClientWrite } from '../../../src/replica/writes/client-write.ts';
+import type { SimulatedDisk } from './simulated-disk.ts';
 import { keyOfHintRecord, storedHints } from './stored-hints.ts';
 
 /** A write event as it came into being, at the owner that coordinated it. */
@@ -72,6 +73,7 @@ export class ObservedStore implements Store {
     private readonly actor: () => Actor | undefined,
     private readonly writeOf: WriteOf,
     private readonly isKnownAsDamaged: (partition: Partition, key: ObjectKey) => boolean,
+    private readonly disk: Pick<SimulatedDisk, 'withoutReadErrors'>,
   ) {}
 
   get isCold(): boolean {
@@ -143,7 +145,7 @@ export class ObservedStore implements Store {
   /** The repair of a damaged record can include a write of the node, which must not fail because of this read. */
   private storedSiblings(partition: Partition, key: ObjectKey): readonly Sibling[] {
     const read = () => this.readable(() => siblingsOf(this.inner.read(partition, key)));
-    return this.isKnownAsDamaged(partition, key) ? (tryStore(read) ?? []) : read();
+    return this.isKnownAsDamaged(partition, key) ? (this.disk.withoutReadErrors(() => tryStore(read)) ?? []) : read();
   }
 
   /** What is watched must not end because of what is on its disk: that is for the node itself to find. */

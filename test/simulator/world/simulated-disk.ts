@@ -269,6 +269,17 @@ export class SimulatedDisk {
     return roll(this.world.seed, this.machine, id, 7) < this.weather.readErrors * FLUSH_ERRORS;
   }
 
+  /** For the simulator's own reads, which must show what is stored. Damaged records stay damaged. */
+  withoutReadErrors<Result>(read: () => Result): Result {
+    const { weather } = this;
+    this.weather = { ...weather, readErrors: 0 };
+    try {
+      return read();
+    } finally {
+      this.weather = weather;
+    }
+  }
+
   private failsRead(): boolean {
     const { readErrors } = this.weather;
     const fails = readErrors > 0 && roll(this.world.seed, this.machine, this.reads++, 2) < readErrors;
