@@ -5,7 +5,7 @@ import type { Machine } from '../simulator/world/machine.ts';
 import { Bucket, type Client, isLinearizable, Key, type ListingQuery } from './client.ts';
 import { drawProperties, drawWrite, type KeyType, type Mix, type WriteRequest, withReadOfOne } from './requests.ts';
 
-/** A key remembers "the last 8 other writes" (docs/retries.md). CRDTs and linearizable keys remember 10 minutes. */
+/** A key remembers "the last 8 other writes" (docs/retries.md). Operations and linearizable writes last 10 minutes. */
 const LATER_WRITES_MAX = 7;
 /** More writes in a row than a key itself remembers. */
 const BURST = 10;
@@ -132,10 +132,11 @@ export class Workload {
 
   /** Sends an earlier write again, as a client does that has not seen its response. */
   private async retry(key: Key): Promise<void> {
-    const isLimited = key.address.type === 'value' && !isLinearizable(key.bucket);
-    const oldest = isLimited ? (this.writes.get(key) ?? 0) - LATER_WRITES_MAX : 0;
+    const isLimited = ({ method }: WriteRequest): boolean =>
+      !isLinearizable(key.bucket) && (key.address.type === 'value' || method === 'DELETE');
+    const oldest = (this.writes.get(key) ?? 0) - LATER_WRITES_MAX;
     const candidates = (this.keyed.get(key) ?? []).filter(
-      ({ write, position }) => position >= oldest && key.reference.mayBeApplied(write),
+      ({ write, position }) => (position >= oldest || !isLimited(write)) && key.reference.mayBeApplied(write),
     );
     if (candidates.length === 0) return;
     const keyed = this.dice.pick(this.dice.chance(0.3) ? candidates.slice(-3) : candidates);
