@@ -48,3 +48,14 @@ it.each(['retry', 'hedge'] as const)(
     expect(keptAsRetries(receipts)).toEqual(receipts.slice(8));
   },
 );
+
+it.each([
+  ['retry', 'client', 'hedge'],
+  ['hedge', 'forwarded', 'retry'],
+] as const)(
+  'a %s that only its mark keeps among %s writes outlasts any number of %s writes',
+  (sort, unmarked, other) => {
+    const old = receipt(sort, 1);
+    expect(latestReceipts([later(other, 100), later(unmarked, 8), [old]])).toContain(old);
+  },
+);

@@ -148,7 +148,7 @@ it('only the hedge of a forwarded put has a mark, which goes once no copy can ar
 });
 
 it('hedges never push out the retry of a client', async () => {
-  const { other, outsider, write, keyed, read, cluster } = await start();
+  const { other, outsider, write, keyed, read, cluster, receiptsAt } = await start();
   await write(other, keyed('retried', 500));
   for (const i of times(9)) await write(other, keyed(`keyed ${i}`, 0));
   // The first owner that is asked never hears of a put, so each one is hedged.
@@ -160,9 +160,15 @@ it('hedges never push out the retry of a client', async () => {
   };
   for (const i of times(70)) {
     hasLost = false;
-    await write(outsider, put('k', `${i}`, { timeoutMs: 5000 }));
+    await write(outsider, put('k', `${i}`, { timeoutMs: 10_000 }));
   }
   cluster.loses = () => false;
+  await cluster.pass(100);
+  expect(
+    receiptsAt(other)
+      .flat()
+      .filter((one) => one.isGenerated && one.isRetry),
+  ).toHaveLength(1 + 64);
   await write(other, keyed('retried', 0));
   expect(await read()).toEqual(['69']);
 });

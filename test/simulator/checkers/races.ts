@@ -15,6 +15,8 @@ import { ownedContainers } from './stored-data.ts';
 
 /** Timestamps count whole milliseconds. */
 const RESOLUTION_MS = 2;
+/** As docs/retries.md states it. */
+const RECEIPTS_KEPT = 8;
 
 /**
  * The promises about racing writes, judged only by what clients did and saw, and by when a majority of the owners had a
@@ -117,7 +119,7 @@ class RaceChecker {
       this.simulation.tally.judged('back');
       for (const later of this.dueIn(read).filter((write) => replaces(write, put))) {
         const what = `${read.name} shows ${describeWrite(put)}, which ${describeWrite(later)} has replaced`;
-        this.report('back', what, this.whyNew(put) ?? this.whyKept(put, later));
+        this.report('back', what, this.whyNew(put) ?? this.whyForgotten(put) ?? this.whyKept(put, later));
       }
     }
   }
@@ -132,8 +134,9 @@ class RaceChecker {
     const goneMs = firstEnd(firstEnd(0, true), false);
     if (goneMs !== NEVER) this.simulation.tally.judged('flips');
     const again = reads.find(({ beganMs, shown }) => beganMs > goneMs && shown.includes(put));
-    if (again !== undefined)
-      this.report('flips', `${again.name} shows ${describeWrite(put)} again, which was gone at ${goneMs.toFixed(2)}`);
+    if (again === undefined) return;
+    const what = `${again.name} shows ${describeWrite(put)} again, which was gone at ${goneMs.toFixed(2)}`;
+    this.report('flips', what, this.whyForgotten(put));
   }
 
   private checkOutcome(write: RacingWrite): void {
@@ -156,7 +159,20 @@ class RaceChecker {
 
   /** Why a blind put may stay beside another one. */
   private whySibling(put: RacingWrite): Excuse | undefined {
-    return this.whyUnchecked(put) ?? (mayHaveRaced(put) ? 'a retry raced' : undefined);
+    return this.whyUnchecked(put) ?? this.whyForgotten(put) ?? (mayHaveRaced(put) ? 'a retry raced' : undefined);
+  }
+
+  /** The mark of a hedge removes earlier copies. Only eight receipts guard against a hedge that is late itself. */
+  private whyForgotten(put: RacingWrite): Excuse | undefined {
+    if (isKeyed(put)) return undefined;
+    const isLate = (hedge: Dot): boolean => !put.contexts.some((context) => hasDot(context, hedge));
+    const hedges = this.simulation.racing.events.filter(
+      ({ key, dot, write }) =>
+        key === this.race.key && write?.attempt === 'retry' && put.copies.some((copy) => sameDot(copy, dot)),
+    );
+    const later = this.race.writes.filter((other) => other !== put && endOf(other) >= put.beganMs);
+    const isForgotten = hedges.some(({ dot }) => isLate(dot)) && later.length > RECEIPTS_KEPT;
+    return isForgotten ? 'eight later puts were forwarded' : undefined;
   }
 
   /** Why a put may outlive a write that should have replaced it. */

@@ -5,6 +5,7 @@ const FINAL = { rule: 'final-timestamps', test: ABANDONED } as const;
 const TWINS = { rule: 'attempts-end-together', test: 'src/core/crdt/duplicate-entries.slow.test.ts' } as const;
 const RETRIES = { rule: 'retries-stay-remembered', test: ABANDONED } as const;
 const MARKS = { ...RETRIES, test: 'test/integration/writes/marked-receipts.test.ts' } as const;
+const QUOTAS = { ...RETRIES, test: 'src/core/idempotency/receipts.test.ts' } as const;
 const SIMULATED = { among: 'retry plans', seedsMax: 150 } as const;
 
 /** What keeps an abandoned attempt from doing harm. */
@@ -150,15 +151,14 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
     file: 'core/idempotency/receipts.js',
     find: 'isGenerated ? hedges++ : retries++',
     replace: 'retries++',
-    ...MARKS,
+    ...QUOTAS,
   },
   {
     name: 'an owner takes a marked receipt for evicted by marks of the other sort',
-    rule: 'retries-stay-remembered',
     file: 'core/idempotency/receipts.js',
     find: 'other.isGenerated === isGenerated && (!isRetry || other.isRetry)',
     replace: '(isRetry ? other.isRetry : other.isGenerated === isGenerated)',
-    test: 'src/core/idempotency/receipts.test.ts',
+    ...QUOTAS,
   },
   {
     name: 'in a simulation, a key keeps only eight marked receipts',

@@ -42,11 +42,13 @@ function drawRetried(dice: Dice, { nodes, upgraded }: ClusterShape, stall: Stall
 
 /** Puts without an `Idempotency-Key` at another node, which hedges them if the stalled node is their first owner. */
 function drawForwarded(dice: Dice, { nodes, upgraded }: ClusterShape, stall: Stall, key: number): readonly Operation[] {
-  if (upgraded !== undefined) return [];
+  if (upgraded !== undefined || !['paused', 'slow'].includes(stall.kind)) return [];
   const others = Array.from({ length: nodes }, (_, node) => node).filter((node) => node !== stall.node);
   return others.flatMap((node) => {
     const put = plainPut(key * nodes + node, node);
-    return [{ ...put, atMs: stall.atMs }, ...laterWrites(dice, put, stall.atMs + 4 * WRITE_EVERY_MS)];
+    // With a context, it reads nothing first. A read would show that the owner is slow, and the put would avoid it.
+    const hedged = { ...put, atMs: stall.atMs, context: 'earlier' } as const;
+    return [{ ...put, atMs: stall.atMs - 100 }, hedged, ...laterWrites(dice, put, stall.atMs + 4 * WRITE_EVERY_MS)];
   });
 }
 

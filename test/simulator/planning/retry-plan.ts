@@ -48,12 +48,30 @@ export function drawRetryPlan(seed: number): Plan {
   const calls = new CallDrawer(dice, shape, habits);
   for (const stall of stalls) for (let count = 0; count < KEYS_OF_STALL; count++) calls.drawKey(stall);
   const faults = [...stalls.flatMap((stall) => faultsOf(dice, stall, shape)), ...drawTroubles(dice, shape, healMs)];
+  // Only a pause of a put's first owner causes a hedge, and the plan does not know the owners.
+  const pauses = shape.nodes > shape.n && dice.chance(0.5) ? pausesInTurn(dice, shape, healMs) : [];
+  faults.push(...pauses.flatMap((stall) => [...faultsOf(dice, stall, shape), ...missedHedge(dice, stall, shape)]));
+  healMs += pauses.length * TURN_MS;
   return {
     ...{ seed, shape, healMs, isDense: true, hasLastingLinks: true, operations: [] },
     retriedOperations: calls.drawn,
-    racingOperations: drawAbandonedPuts(dice, shape, stalls),
+    racingOperations: drawAbandonedPuts(dice, shape, [...stalls, ...pauses]),
     faults: faults.sort((a, b) => a.atMs - b.atMs),
   };
+}
+
+const TURN_MS = 1000;
+
+function pausesInTurn(dice: Dice, { nodes }: ClusterShape, sinceMs: number): readonly Stall[] {
+  const forMs = dice.whole(300, 500);
+  return Array.from({ length: nodes }, (_, node) => {
+    return { kind: 'paused', node, atMs: sinceMs + PRELUDE_MS + node * TURN_MS, forMs };
+  });
+}
+
+/** The paused owner has the first copy in its socket, and misses the hedge, whose replication would remove that copy. */
+function missedHedge(dice: Dice, { node, atMs, forMs }: Stall, { nodes }: ClusterShape): readonly Fault[] {
+  return dice.chance(0.3) ? [] : [{ kind: 'cut', atMs: atMs + 3, links: linksOf(node, nodes), forMs, flapMs: 0 }];
 }
 
 function drawShape(dice: Dice): ClusterShape {
