@@ -172,9 +172,9 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'in a simulation, the hedge of a forwarded put has no mark',
     rule: 'retries-stay-remembered',
-    file: 'coordinator/write/write-machine.js',
-    find: 'if (this.isOwnRetry)',
-    replace: 'if (false)',
+    file: 'replica/writes/new-versions.js',
+    find: "attempt === 'retry'",
+    replace: "attempt === 'retry' && !isForwardedName(idempotencyKey)",
     checkers: ['back', 'flips', 'racing puts'],
     ...SIMULATED,
   },
