@@ -55,7 +55,7 @@ export class Buckets {
 
   /** Returns the members that are not known to have the change. */
   async put(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<readonly NodeId[]> {
-    if (properties.conflict === 'refuse' || consistencyOf(requireView(this.deps).state, bucket) === 'linearizable')
+    if (properties.conflict === 'refuse' || this.isLinearizable(bucket))
       return this.putLinearizable(bucket, properties, timeoutMs);
     return this.membership.proposals.putBucket(bucket, properties, timeoutMs);
   }
@@ -87,18 +87,31 @@ export class Buckets {
     const leftMs = countdown(clock, timeoutMs);
     for (; this.converting.has(bucket); await sleep(clock, POLL_MS))
       if (leftMs() <= POLL_MS) throw conflictError(`${bucket} is being converted by another request`, true);
-    const { state } = requireView(this.deps);
-    checkNotDeleting(state, bucket);
-    if (consistencyOf(state, bucket) === 'linearizable') {
-      const { conflict = 'refuse' } = properties;
-      if (conflict !== 'refuse')
-        throw conflictError(
-          `${bucket} is linearizable, which cannot be changed: use another bucket, or delete this one`,
-        );
-      return this.membership.proposals.putBucket(bucket, { ...properties, conflict }, leftMs());
+    checkNotDeleting(requireView(this.deps).state, bucket);
+    if (!this.isLinearizable(bucket)) {
+      this.converting.add(bucket);
+      try {
+        return await this.convert(bucket, properties, leftMs);
+      } catch (error) {
+        // Another node may have converted the bucket meanwhile, and its clients may have written the keys that were found.
+        if (!isConflict(error) || !(await this.hasBecomeLinearizable(bucket, leftMs))) throw error;
+      } finally {
+        this.converting.delete(bucket);
+      }
     }
-    this.converting.add(bucket);
-    return this.convert(bucket, properties, leftMs).finally(() => this.converting.delete(bucket));
+    const { conflict = 'refuse' } = properties;
+    if (conflict !== 'refuse')
+      throw conflictError(`${bucket} is linearizable, which cannot be changed: use another bucket, or delete this one`);
+    return this.membership.proposals.putBucket(bucket, { ...properties, conflict }, leftMs());
+  }
+
+  private isLinearizable(bucket: string): boolean {
+    return consistencyOf(requireView(this.deps).state, bucket) === 'linearizable';
+  }
+
+  private async hasBecomeLinearizable(bucket: string, leftMs: () => number): Promise<boolean> {
+    await this.membership.refresh(leftMs());
+    return this.isLinearizable(bucket);
   }
 
   private async convert(
@@ -121,9 +134,10 @@ export class Buckets {
     const found = await this.whyNotEmpty(bucket, leftMs);
     if (found === undefined)
       return step(properties, 'opened').catch((error: unknown) => {
-        const isOvertaken = error instanceof StoreError && error.code === 'conflict';
-        throw isOvertaken ? conflictError(`${bucket} was changed or deleted meanwhile`, true) : error;
+        throw isConflict(error) ? conflictError(`${bucket} was changed or deleted meanwhile`, true) : error;
       });
+    // If another node has opened the bucket, a revert would only undo its properties.
+    if (await this.hasBecomeLinearizable(bucket, leftMs)) throw found;
     await step(before?.isClosed === true ? {} : propertiesIn(before)).catch((error: unknown) => {
       // The bucket is reverted, even if a member has not confirmed that in time.
       if (!(error instanceof StoreError) || error.code !== 'deadline-exceeded') throw error;
@@ -157,6 +171,8 @@ export class Buckets {
 
 const conflictError = (detail: string, retryable = false): StoreError =>
   new StoreError('conflict', detail, { retryable });
+
+const isConflict = (error: unknown): boolean => error instanceof StoreError && error.code === 'conflict';
 
 function describeReply(result: FirstKeyReply): string | undefined {
   const { node } = result;
