@@ -1,5 +1,5 @@
 import sortedBtree from 'sorted-btree';
-import { compareKeys, type ObjectKey, type Partition } from '../../../core/ids.ts';
+import { compareKeys, decodedObjectKey, type ObjectKey, type Partition } from '../../../core/ids.ts';
 import type { KeyOrder } from '../../../core/key-order.ts';
 
 const BTree = sortedBtree.default;
@@ -53,9 +53,9 @@ export class BucketIndex {
 
   /** Returns by how much the memory has grown. */
   set(key: ObjectKey, partition: Partition, isCandidate: boolean): number {
-    const isChanged = isCandidate ? this.keys.set(key, partition, false) : this.keys.delete(key);
+    const isChanged = isCandidate ? this.keys.set(compactCopy(key), partition, false) : this.keys.delete(key);
     if (!isChanged) return 0;
-    const added = (isCandidate ? 1 : -1) * (ENTRY_BYTES + Buffer.byteLength(key));
+    const added = (isCandidate ? 1 : -1) * (ENTRY_BYTES + textBytes(key));
     this.bytes += added;
     return added;
   }
@@ -79,3 +79,14 @@ export class BucketIndex {
     if (entries > 0) this.listedBytes = Math.max(bytes / entries, KEPT_SHARE * this.listedBytes);
   }
 }
+
+/**
+ * A key that was cut from a longer text, such as a request, would keep all of that in memory. It would also have two
+ * bytes for each character if that text does.
+ */
+const compactCopy = (key: ObjectKey): ObjectKey => decodedObjectKey(Buffer.from(key).toString());
+
+const BEYOND_LATIN_1 = /[\u0100-\uffff]/;
+
+/** V8 stores a string with one byte for each character, or with two for each if any of them needs that. */
+const textBytes = (key: ObjectKey): number => (BEYOND_LATIN_1.test(key) ? 2 : 1) * key.length;
