@@ -9,6 +9,7 @@ import { expiryTimeMs, NO_TIMESTAMP, type Timestamp } from '../../core/causality
 import { encodeOperation, withRoundedNumbers } from '../../core/crdt/operation.ts';
 import { NO_STATES } from '../../core/crdt/sum-states.ts';
 import { isForwardedName } from '../../core/idempotency/forwarded-name.ts';
+import { MISMATCH_DETAIL } from '../../core/idempotency/mismatch.ts';
 import { receiptsLifeMs, receiptsOf, receiptWith } from '../../core/idempotency/receipts.ts';
 import type { Partition } from '../../core/ids.ts';
 import { lastTimestamp, visible } from '../../core/reduction/reduction.ts';
@@ -127,8 +128,7 @@ export class NewVersions {
   dotsOfFirstAttempt(write: ClientWrite, { siblings }: Container): readonly Dot[] | undefined {
     const receipt = this.receiptOf(write.idempotencyKey, write.change.kind === 'operate', siblings);
     if (receipt === undefined || receipt.digest === this.digest(write)) return receipt?.dots;
-    const detail = 'Idempotency-Key: expected a new one, since another write to this key came with it';
-    throw new StoreError('idempotency-mismatch', detail, { field: 'Idempotency-Key', retryable: false });
+    throw new StoreError('idempotency-mismatch', MISMATCH_DETAIL, { field: 'Idempotency-Key', retryable: false });
   }
 
   receiptOf(name: string | undefined, isOperation: boolean, siblings: readonly Sibling[]): FirstAttempt | undefined {

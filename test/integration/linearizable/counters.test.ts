@@ -72,7 +72,10 @@ it('a reused Idempotency-Key reports no sale, and a refusal is not remembered', 
   await write(put('k', '5', ofPut));
   await write(add(-1, ofSale));
   for (const other of [add(-1, ofPut), add(-2, ofSale), add(-1, ofSale, { min: 1 }), put('k', '4', ofSale)])
-    expect((await failure(other)).code).toBe('idempotency-mismatch');
+    expect(await failure(other)).toMatchObject({
+      code: 'idempotency-mismatch',
+      message: expect.stringContaining('was applied before'),
+    });
   expect(await values()).toEqual(['4']);
 });
 

@@ -34,6 +34,7 @@ describe('a write with an Idempotency-Key', () => {
     await write(put('same', 'one', { idempotencyKey: 'a' }));
     const error = await errorOf(write(put('same', 'other', { idempotencyKey: 'a' })));
     expect(error).toMatchObject({ code: 'idempotency-mismatch', details: { outcome: 'not_applied' } });
+    expect(error.message).toContain('was applied before');
     expect(valuesOf(await read(get('same')))).toEqual(['one']);
   });
 

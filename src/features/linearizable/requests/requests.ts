@@ -18,6 +18,7 @@ import {
   timestampMs,
 } from '../../../core/causality/timestamp.ts';
 import { consistencyOf } from '../../../core/cluster/bucket-properties.ts';
+import { MISMATCH_DETAIL } from '../../../core/idempotency/mismatch.ts';
 import { type ObjectKey, objectKey } from '../../../core/ids.ts';
 import { invariant } from '../../../core/invariant.ts';
 import type { CurrentValue, Update } from '../../../core/key-change.ts';
@@ -188,9 +189,8 @@ async function conditionFailure(deps: LinearizableDeps, request: WriteRequest, f
 }
 
 function idempotencyMismatch(): StoreError {
-  const detail = 'Idempotency-Key: expected a new one, since another write to this key came with it';
   const details = { field: 'Idempotency-Key', outcome: 'not_applied', retryable: false } as const;
-  return new StoreError('idempotency-mismatch', detail, details);
+  return new StoreError('idempotency-mismatch', MISMATCH_DETAIL, details);
 }
 
 /** Errors: not-found, wrong-type. */
