@@ -124,7 +124,7 @@ export function keptAsRetries(inherited: readonly EncodedReceipt[]): readonly En
 
 /**
  * Whether later siblings have the receipts of one that goes (law 2). Otherwise they must stay without it. This takes no
- * write, so the larger quota does no harm beside an earlier release.
+ * write, so it always has the larger quota. During an upgrade, that can keep a tombstone until it is covered or expires.
  */
 export function areReceiptsInherited(gone: ReceiptHolder, later: readonly ReceiptHolder[]): boolean {
   return timestamped(gone).every((receipt) => isInherited(receipt, later, MARKED_KEPT));
