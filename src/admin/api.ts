@@ -19,7 +19,7 @@ import type { SyncView } from './sync-view.ts';
 
 export interface NodeApi {
   readonly keys: KeyApi;
-  readonly feeds: Pick<ChangeFeeds, 'begin' | 'next'>;
+  readonly feeds: Pick<ChangeFeeds, 'begin' | 'next' | 'loadGoal'>;
   readonly watch: Pick<KeyWatch, 'follow'>;
   /** A unique id, which differs if the cluster is created again under the same name. Errors: not-ready. */
   clusterId(): string;

@@ -78,7 +78,7 @@ export class MemoryNodeApi implements admin.NodeApi, api.KeyApi {
     transfers: async () => ({ transfers: [] }),
   };
   /** Change feeds need a causal clock, which this store lacks. */
-  readonly feeds: admin.NodeApi['feeds'] = { begin: rejectFeed, next: rejectFeed };
+  readonly feeds: admin.NodeApi['feeds'] = { begin: rejectFeed, next: rejectFeed, loadGoal: rejectFeed };
   readonly watch: admin.NodeApi['watch'] = {
     follow: (bucket, key, wake) => this.signal.follow(objectKey(bucket, key), wake),
   };

@@ -68,6 +68,7 @@ export class LateStore extends MemoryNodeApi {
     this.letGo = resolve;
   });
   override readonly feeds = {
+    loadGoal: async () => new Map(),
     begin: (): FeedStep => ({ events: [], positions: [], cursor: 'first' }),
     next: async (): Promise<FeedStep> => {
       await this.late;
@@ -98,6 +99,7 @@ export class LargeStore extends MemoryNodeApi {
   };
   private readonly entry = { key: 'k', found: { context: '', siblings: [this.sibling] } };
   override readonly feeds = {
+    loadGoal: async () => new Map(),
     begin: (): FeedStep => ({ events: [], positions: [], cursor: '' }),
     next: async (): Promise<FeedStep> => {
       const event = { kind: 'change', partition: partition(0), entry: this.entry } as const;

@@ -34,6 +34,7 @@ import {
   ChangeQueries,
   type FeedScope,
   type LateReplies,
+  type MajorityClocks,
   type PartitionChangesResult,
   type QueriedPosition,
   type SnapshotSource,
@@ -129,6 +130,11 @@ export class ChangeFeeds {
     }
     const positions = clocks.map((clock): FeedPosition => (clock === undefined ? NEW_SNAPSHOT : { kind: 'at', clock }));
     return this.stepOf(bucket, [], positions);
+  }
+
+  /** The writes that a reader must have to count as loaded. Undefined if too few owners respond. Errors: not-ready. */
+  async loadGoal(request: FeedRequest): Promise<MajorityClocks | undefined> {
+    return this.queries.majorityClocks(this.scopeOf(request), requireView(this.deps));
   }
 
   /** Waits for changes, or returns an empty step. Errors: StoreError; the reader may retry from the same step. */

@@ -2,12 +2,13 @@ import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
 import type { OwnerQueries } from '../../coordinator/queries/owner-queries.ts';
 import type { PartitionQuery } from '../../coordinator/queries/query-machine.ts';
 import { ByteWriter } from '../../core/bytes.ts';
-import type { DotSet } from '../../core/causality/dot-set.ts';
+import { type DotSet, EMPTY_DOTS, union } from '../../core/causality/dot-set.ts';
 import type { NodeId, ObjectKey, Partition } from '../../core/ids.ts';
 import { ASCENDING } from '../../core/key-order.ts';
 import type { KeyRange } from '../../core/key-range.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { LIST_CHANGES, type PartitionChanges, type PartitionPosition } from '../listings/changed-keys.ts';
+import { partitionsOf } from '../listings/key-search.ts';
 import type { Listed, ListedKey, ListRequest, OwnedPage } from '../listings/list-request.ts';
 import { fetchPage } from '../listings/owned-keys.ts';
 import { WATCH_CHANGES, WATCH_MS } from './change-signal.ts';
@@ -17,6 +18,9 @@ export interface UpToDateOwner {
   readonly owner: NodeId;
   readonly clock: DotSet;
 }
+
+/** Every write that a majority of the owners had at some moment, by partition. */
+export type MajorityClocks = ReadonlyMap<Partition, DotSet>;
 
 /** What owners have told about one position of a reader. */
 interface Findings {
@@ -115,6 +119,28 @@ export class ChangeQueries {
     return new Map(queries.map((query) => [query.position.partition, resultOf(view, query)]));
   }
 
+  /** Undefined if too few owners of some partition respond. */
+  async majorityClocks({ range, only }: FeedScope, view: MembershipView): Promise<MajorityClocks | undefined> {
+    const clocks = new Map<Partition, DotSet>();
+    const queries = partitionsOf(view, only).map((partition) => ({
+      position: { partition, clock: undefined },
+      owners: this.reachableOwners(view, partition),
+      missing: Math.floor(view.servingOwnersOf(partition).length / 2) + 1,
+    }));
+    await this.ownerQueries.ask(LIST_CHANGES, {
+      queries,
+      timeoutMs: CHANGES_MS,
+      requestFor: (batch) => ({ epoch: view.epoch, range, positions: batch.map(({ position }) => position) }),
+      accept: (_owner, batch, reply) => {
+        for (const { partition, clock } of reply)
+          clocks.set(partition, union(clocks.get(partition) ?? EMPTY_DOTS, clock));
+        const readable = new Set(reply.map(({ partition }) => partition));
+        for (const query of batch) if (readable.has(query.position.partition)) query.missing--;
+      },
+    });
+    return queries.every(({ missing }) => missing <= 0) ? clocks : undefined;
+  }
+
   /**
    * Fetches the next keys of a snapshot, or the first ones if `from` is undefined. If its owner fails or is late, any
    * other one that has all writes of its clock continues. Undefined if none can at present.
@@ -150,11 +176,13 @@ export class ChangeQueries {
   }
 
   private queryOf(view: MembershipView, position: QueriedPosition): ChangeQuery {
-    const reachable = this.deps.plans
-      .plan(view, position.partition, false)
-      .contacts.filter(({ status }) => status !== 'suspect');
-    const owners = reachable.map(({ node }) => node.id);
+    const owners = this.reachableOwners(view, position.partition);
     return { position, owners, missing: 1, found: {}, late: position.late ?? {}, forgottenCount: 0, hasReply: false };
+  }
+
+  private reachableOwners(view: MembershipView, partition: Partition): readonly NodeId[] {
+    const { contacts } = this.deps.plans.plan(view, partition, false);
+    return contacts.filter(({ status }) => status !== 'suspect').map(({ node }) => node.id);
   }
 
   /** Subscribes to another node's change notifications for a while. */

@@ -12,10 +12,11 @@ afterEach(async () => {
 });
 
 const STEP: FeedStep = { events: [], positions: [], cursor: 'c1' };
+const loadGoal = async () => new Map();
 
 /** A node whose feeds begin with `begin`. */
 async function start(begin: (request: FeedRequest) => FeedStep): Promise<TestServer> {
-  const feeds = { begin, next: () => new Promise<never>(() => {}) };
+  const feeds = { loadGoal, begin, next: () => new Promise<never>(() => {}) };
   const http = await startHttp(Object.assign(new MemoryNodeApi(), { feeds }));
   edges.push(http);
   return http;
@@ -102,11 +103,25 @@ it('a snapshot leaves the event loop to others after each step, even if no step 
     });
     return snapshot;
   };
-  const http = await startHttp(Object.assign(new MemoryNodeApi(), { feeds: { begin: () => snapshot, next } }));
+  const http = await startHttp(
+    Object.assign(new MemoryNodeApi(), { feeds: { loadGoal, begin: () => snapshot, next } }),
+  );
   edges.push(http);
   connectTo(http.port).write(requestBytes('GET', '/v1/changes/b?since=beginning'));
   await expect.poll(() => blocked.length).toBe(steps);
   expect(blocked).not.toContain(true);
+});
+
+it('a cursor says whether the feed has loaded', async () => {
+  const begin = (): FeedStep => ({ ...STEP, positions: [{ kind: 'snapshot' }] });
+  const next = (_: FeedRequest, { cursor }: FeedStep): Promise<FeedStep> =>
+    cursor === 'c1' ? Promise.resolve({ ...STEP, cursor: 'c2' }) : new Promise(() => {});
+  const http = await startHttp(Object.assign(new MemoryNodeApi(), { feeds: { loadGoal, begin, next } }));
+  edges.push(http);
+  const socket = connectTo(http.port);
+  const text = readUntil(socket, (read) => read.includes('c2'));
+  socket.write(requestBytes('GET', '/v1/changes/b?since=beginning'));
+  expect((await text).match(/\{.*\}/g)).toEqual(['{"cursor":"c1","loaded":false}', '{"cursor":"c2","loaded":true}']);
 });
 
 it('a plus in the query is a blank', async () => {
@@ -138,7 +153,7 @@ it('a snapshot whose owners are unreadable holds no seats until it tries again',
     copies++;
     return Promise.reject(new StoreError('quorum-impossible', 'no owner'));
   };
-  const store = Object.assign(new MemoryNodeApi(), { feeds: { begin, next } });
+  const store = Object.assign(new MemoryNodeApi(), { feeds: { loadGoal, begin, next } });
   const http = await startHttp(store, {}, { clock: new ManualClock() });
   edges.push(http);
   for (let i = 0; i < 2; i++) connectTo(http.port).write(requestBytes('GET', '/v1/changes/b?since=beginning'));
@@ -153,7 +168,7 @@ it('a reader that has left before its turn to get all keys takes no time of othe
     copies++;
     return new Promise(() => {});
   };
-  const http = await startHttp(Object.assign(new MemoryNodeApi(), { feeds: { begin, next } }), {}, { clock });
+  const http = await startHttp(Object.assign(new MemoryNodeApi(), { feeds: { loadGoal, begin, next } }), {}, { clock });
   edges.push(http);
   const read = async (): Promise<Socket> => {
     const socket = connectTo(http.port);

@@ -8,6 +8,7 @@ import { KEY_BYTES_MAX } from '../../core/ids.ts';
 import { memoized } from '../../core/memoized.ts';
 import { stringifyExact } from '../../core/text/exact-json.ts';
 import type { FeedEvent, FeedRequest, FeedStep } from '../../features/feeds/change-feed.ts';
+import { LoadProgress } from '../../features/feeds/load-progress.ts';
 import { snapshotDemand } from '../../serving/admission/demand.ts';
 import { type Environment, nodeHandler } from '../environment.ts';
 import type { HttpContext } from '../http-context.ts';
@@ -119,6 +120,7 @@ class Feed implements ResponseStream {
   private failingMs: number | undefined;
   /** The next step of a snapshot, while it waits for its turn or is being read. */
   private pending: Promise<FeedStep> | undefined;
+  private readonly progress: LoadProgress;
 
   constructor(
     private readonly http: HttpContext,
@@ -129,6 +131,7 @@ class Feed implements ResponseStream {
   ) {
     this.first = first;
     this.position = first;
+    this.progress = new LoadProgress(request.since, () => http.api.feeds.loadGoal(request));
   }
 
   async next(): Promise<ResponseChunk> {
@@ -137,7 +140,8 @@ class Feed implements ResponseStream {
     const step = first ?? (await (isSnapshot ? this.snapshotStep() : this.liveStep()));
     this.first = undefined;
     this.position = { ...step, events: [] };
-    return this.encode(step);
+    // In server-sent events, a cursor is only an ID, which has no place for the field.
+    return this.encode(step, this.type === LINES_TYPE && (await this.progress.isLoadedAfter(step)));
   }
 
   /** Returns heartbeats while the owners are unreadable. */
@@ -173,12 +177,12 @@ class Feed implements ResponseStream {
     return this.ctx.socket.destroyed || this.ctx.outgoing.writableEnded;
   }
 
-  private encode(step: FeedStep): ResponseChunk {
+  private encode(step: FeedStep, isLoaded: boolean): ResponseChunk {
     const { type, request, http } = this;
     const encode = type === EVENTS_TYPE ? asEvents : asLines;
     const forms = memoized(chunks, step, () => new Map<string, ResponseChunk>());
-    const form = `${type} ${request.values}`;
-    return memoized(forms, form, () => new ResponseChunk(encode(step, request.values, http.creation)));
+    const form = `${type} ${request.values} ${isLoaded}`;
+    return memoized(forms, form, () => new ResponseChunk(encode(step, request.values, http.creation, isLoaded)));
   }
 
   end(reason: StoreError | undefined): string {
@@ -207,11 +211,11 @@ class Feed implements ResponseStream {
 /** Readers that share a step share its encoded bytes, for each format with or without values. */
 const chunks = new WeakMap<FeedStep, Map<string, ResponseChunk>>();
 
-function asLines({ events, cursor }: FeedStep, values: boolean, creation: string): string {
+function asLines({ events, cursor }: FeedStep, values: boolean, creation: string, isLoaded: boolean): string {
   const lines = events.map((event) =>
     stringifyExact(event.kind === 'change' ? changeJson(event, values, creation) : { [event.kind]: event.partition }),
   );
-  return [...lines, `{"cursor":"${cursor}"}\n`].join('\n');
+  return [...lines, `{"cursor":"${cursor}","loaded":${isLoaded}}\n`].join('\n');
 }
 
 /** A message without data only sets the event ID with which a browser reconnects. */

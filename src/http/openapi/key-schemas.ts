@@ -107,7 +107,10 @@ export const CHANGE_LINE = z
     }),
     z.object({ reset: z.int().describe('A snapshot of this part follows. Keys missing from it no longer exist.') }),
     z.object({ complete: z.int().describe('The snapshot of this part has ended.') }),
-    z.object({ cursor: text.describe('Send it as `since` to continue from here.') }),
+    z.object({
+      cursor: text.describe('Send it as `since` to continue from here.'),
+      loaded: z.boolean().optional().describe('The feed has sent all that existed when this request began.'),
+    }),
     errorLine,
   ])
   .meta({ id: 'ChangeLine', description: 'One line of a change feed.' });
