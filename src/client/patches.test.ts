@@ -34,12 +34,30 @@ it.each<[string, (client: QuorateClient) => Promise<unknown>]>([
   ['merge: expected an object', (client) => client.merge('b', 'k', new Date())],
   ['patch: expected a list', (client) => client.patch('b', 'k', { a: 1 } as never)],
   ['JSON cannot express NaN', (client) => client.merge('b', 'k', { a: Number.NaN })],
+  ['JSON cannot express Infinity', (client) => client.merge('b', 'k', { a: [1 / 0] })],
+  ['"a" is an invalid Date', (client) => client.merge('b', 'k', { nested: { a: new Date('never') } })],
+  ['"value" is an invalid Date', (client) => client.patch('b', 'k', [{ op: 'add', path: '/a', value: new Date('') }])],
+  ['"a" is an invalid Date', (client) => client.batch('b', [{ op: 'merge', key: 'k', patch: { a: new Date('') } }])],
+  ['whose toJSON returns null', (client) => client.merge('b', 'k', { a: { toJSON: () => null } })],
+  ['whose toJSON returns null', (client) => client.merge('b', 'k', { a: Object.assign([], { toJSON: () => null }) })],
+  [
+    'JSON cannot express NaN',
+    // A lone surrogate makes the batch JSON.
+    (client) =>
+      client.batch('b', [{ op: 'update', key: 'k', type: 'map', operation: { update: { a: 0 / 0, b: '\ud800' } } }]),
+  ],
   ['meta: expected none', (client) => client.merge('b', 'k', {}, { meta: { by: 'ann' } } as never)],
   ['use patch', (client) => client.update('b', 'k', () => 1, { idempotencyKey: 'a' } as never)],
 ])('sends nothing, and says: %s', async (message, call) => {
   const { client, requests } = await start(WRITTEN);
   await expect(call(client)).rejects.toThrow(message);
   expect(requests).toEqual([]);
+});
+
+it('sends a null that the program has written, and a valid Date', async () => {
+  const { client, requests } = await start(WRITTEN);
+  await client.merge('b', 'k', { a: null, b: new Date(0), c: undefined });
+  expect(requests[0]?.body).toBe('{"a":null,"b":"1970-01-01T00:00:00.000Z"}');
 });
 
 it('types the fields of a merge', () => {

@@ -1,10 +1,9 @@
 /** The patches of `patch` and `merge`, as they are sent, and their result. */
 
-import { bufferOf } from '../core/bytes.ts';
 import { badArgument } from './client-error.ts';
 import { badResponse, type NodeResponse } from './requests/response.ts';
 import { readResult, type ValueResult, type WrittenResult, writeResult } from './results.ts';
-import { encodeJson } from './stored-value.ts';
+import { patchJson } from './stored-value.ts';
 
 /** An operation of RFC 6902, or `increment`. `path` and `from` are JSON Pointers, such as `/items/0`. */
 export type PatchOperation =
@@ -38,7 +37,7 @@ export type SentPatch =
 
 /** Errors: {@link ClientError} `bad-body`. */
 export function patchText({ op, patch }: SentPatch): string {
-  const text = bufferOf(encodeJson(patch)).toString();
+  const text = patchJson(patch);
   if (text.startsWith(op === 'patch' ? '[' : '{')) return text;
   // Any other merge patch would replace the whole value.
   const expected = op === 'patch' ? 'a list of operations (merge takes an object)' : 'an object (patch takes a list)';

@@ -88,6 +88,7 @@ describe('a document', () => {
   it.each([
     [{ items: ['milk'], note: undefined }, '{"items":["milk"]}'],
     [null, 'null'],
+    [{ none: { toJSON: () => null } }, '{"none":null}'],
     ['text', '"text"'],
     [[new Date(0), {}], '["1970-01-01T00:00:00.000Z",{}]'],
   ])('is stored as JSON', async (json, text) => {

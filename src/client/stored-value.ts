@@ -1,9 +1,8 @@
 import { types } from 'node:util';
 import { messageOf } from '../contracts/errors.ts';
 import { isWellFormed } from '../core/bytes.ts';
-import { invariant } from '../core/invariant.ts';
 import { ExactNumber, stringifyExact } from '../core/text/exact-json.ts';
-import { badArgument, ClientError } from './client-error.ts';
+import { badArgument, type ClientError } from './client-error.ts';
 
 /**
  * Text is stored as UTF-8, a number or boolean as its text, bytes as they are, and the content of `json` as a JSON
@@ -41,16 +40,23 @@ export function encodeValue(value: unknown): EncodedValue {
     if (isScalar || value instanceof URL) return { body: textBytes(String(value)), contentType: TEXT_TYPE };
     return { body: bodyOf(value) };
   } catch (cause) {
-    throw badArgument('bad-body', 'Bad value', messageOf(cause), { cause });
+    throw badValue(cause);
   }
 }
 
-/** Errors: those of {@link encodeValue}. */
-export function encodeJson(json: unknown): Uint8Array {
-  const encoded = encodeValue({ json });
-  invariant(hasBytes(encoded), 'a document is encoded at once');
-  return encoded.body;
+/**
+ * The JSON of a patch. Its nulls remove or overwrite fields, so it has only those that the program has written. Errors:
+ * those of {@link encodeValue}.
+ */
+export function patchJson(patch: unknown): string {
+  try {
+    return stringifyExact(patch, isPlain(patch) ? undefined : rejectHiddenNull);
+  } catch (cause) {
+    throw badValue(cause);
+  }
 }
+
+const badValue = (cause: unknown): ClientError => badArgument('bad-body', 'Bad value', messageOf(cause), { cause });
 
 export function hasBytes(encoded: EncodedValue): encoded is EncodedBytes {
   return encoded.body instanceof Uint8Array;
@@ -93,13 +99,14 @@ function isPlain(value: unknown, levels = PLAIN_LEVELS_MAX): boolean {
   if (typeof value === 'string' || typeof value === 'boolean' || value === null) return true;
   if (typeof value === 'number') return Number.isFinite(value);
   if (typeof value !== 'object' || levels === 0) return false;
+  if ('toJSON' in value) return value instanceof ExactNumber;
   if (Array.isArray(value)) {
     // Not `every`, which skips holes.
     for (let i = 0; i < value.length; i++) if (!isPlain(value[i], levels - 1)) return false;
     return true;
   }
   const prototype: unknown = Object.getPrototypeOf(value);
-  if (prototype !== Object.prototype && prototype !== null) return value instanceof ExactNumber;
+  if (prototype !== Object.prototype && prototype !== null) return false;
   for (const name in value) {
     const field = (value as Readonly<Record<string, unknown>>)[name];
     if (field !== undefined && !isPlain(field, levels - 1)) return false;
@@ -112,6 +119,14 @@ function rejectLossy(this: unknown, field: string, value: unknown): unknown {
   const mayBeLeftOut = field !== '' && !Array.isArray(this);
   if (isLost(value, mayBeLeftOut)) throw new TypeError(`JSON cannot express ${nameOf(value)}`);
   return value;
+}
+
+/** Like {@link rejectLossy}. A replacer gets the result of `toJSON`, which is null for an invalid Date. */
+function rejectHiddenNull(this: unknown, field: string, value: unknown): unknown {
+  const given = (this as Readonly<Record<string, unknown>>)[field];
+  if (value !== null || given === null) return rejectLossy.call(this, field, value);
+  const name = types.isDate(given) ? 'an invalid Date' : 'a value whose toJSON returns null';
+  throw new TypeError(`${JSON.stringify(field)} is ${name}: pass null if you mean that`);
 }
 
 /** `mayBeLeftOut`: true for an object's field, which stays undefined for readers if it is omitted. */

@@ -191,6 +191,8 @@ export function encodeBatch(items: readonly SentItem[]): {
     const { result: packed, hasRounded } = trackRounding(() => packDocument({ items }));
     if (!hasRounded) return { headers: { 'content-type': 'application/msgpack' }, body: packed };
   }
+  // The node rejects NaN in MessagePack, but JSON would turn it into null.
+  for (const { operation } of items) if (operation !== undefined) encodeValue({ json: operation });
   const jsonItems = items.map(({ value, ...item }) => ({
     ...item,
     valueBase64: value && bufferOf(value).toString('base64'),
