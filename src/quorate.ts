@@ -28,6 +28,7 @@ export type {
   ChangesOptions,
   ClientOptions,
   DeleteOptions,
+  DeletePrefixOptions,
   KeysOptions,
   ListOptions,
   PatchOptions,

@@ -6,8 +6,8 @@ const client = new QuorateClient(['127.0.0.1:8081', '127.0.0.1:8082', '127.0.0.1
 const cache = new Map();
 let isConnected = false;
 
-async function follow(signal) {
-  for await (const event of client.changes('prices', { since: 'beginning', signal })) {
+async function follow(feed) {
+  for await (const event of feed) {
     isConnected = event.kind !== 'interrupted';
     if (event.kind === 'reset') for (const [key, { part }] of cache) if (part === event.part) cache.delete(key);
     if (event.kind !== 'change') continue;
@@ -24,10 +24,11 @@ async function priceOf(key) {
   return read.kind === 'value' ? read.json() : undefined;
 }
 
-const end = new AbortController();
-const following = follow(end.signal);
 await client.put('prices', 'tea', { json: 3 });
-while (!cache.has('tea')) await pause(10); // until the feed has connected
+const end = new AbortController();
+const feed = client.changes('prices', { since: 'beginning', signal: end.signal });
+const following = follow(feed);
+await feed.loaded; // the cache has every price
 console.log(await priceOf('tea'), cache.size);
 await client.put('prices', 'tea', { json: 4 }, { ttl: '2s' });
 await pause(1000);

@@ -19,7 +19,8 @@ export interface ClientOptions {
   readonly ringAware?: boolean | 'checked' | undefined;
   /**
    * Batches the gets, puts, deletes, and changes of sets and maps that are made in one event-loop tick: for a process
-   * with many concurrent calls. Calls for one key then run in the order in which they were made. Default false.
+   * with many concurrent calls. Calls for one key, batched or not, then take effect in the order in which they were
+   * made, unless they commute, or an `update` has an async function. Default false.
    */
   readonly batch?: boolean | undefined;
   /**
@@ -209,6 +210,12 @@ export interface ListOptions extends Omit<KeysOptions, 'partial'> {
 
 export type ScanOptions = Omit<ListOptions, 'limit' | 'cursor' | 'partition' | 'reverse' | 'signal'>;
 
+/** The options of `deletePrefix`. */
+export interface DeletePrefixOptions extends Pick<BatchOptions, 'w' | 'pw' | 'sloppy' | 'signal'> {
+  /** How many owners list the keys, and are read by each delete. Default: a majority, whatever the bucket's `r`. */
+  readonly r?: QuorumLevel | undefined;
+}
+
 /** The options of `changes`. */
 export interface ChangesOptions extends SignalOption {
   readonly prefix?: string | undefined;
@@ -258,6 +265,7 @@ const OPTIONS = {
     'signal',
   ),
   scan: namesOf<ScanOptions>()(...RANGE, 'r', 'values', 'timeoutMs'),
+  deletePrefix: namesOf<DeletePrefixOptions>()('r', 'w', 'pw', 'sloppy', 'signal'),
   changes: namesOf<ChangesOptions>()('prefix', 'since', 'values', 'signal'),
   signal: ['signal'],
 };

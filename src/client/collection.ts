@@ -2,6 +2,7 @@ import { checkCall, type PutOptions, type ReadOptions } from './call-options.ts'
 import { type ClientCalls, type KeyTarget, queryString, type WriteId, writeOnce } from './client-calls.ts';
 import { ClientError } from './client-error.ts';
 import { reasonOf } from './http/reason-of.ts';
+import type { KeyOrder } from './key-order.ts';
 import type { Credentials } from './requests/credentials.ts';
 import { whenAborted } from './requests/deadline.ts';
 import { linesOf, openStream } from './requests/open-stream.ts';
@@ -30,16 +31,19 @@ export interface ReadPiece extends Piece {
 
 export type PieceOptions = Omit<PutOptions, 'context' | 'contentType' | 'meta'>;
 
+type CollectionTarget = KeyTarget & { readonly key: string };
+
 /** A node sends a piece as soon as it has its pages, for which it asks each owner for a few seconds. */
 const WAIT_MS_MAX = 65_000;
 
 /** A Redis list, hash, set or sorted set of any size, in a linearizable bucket. Errors: {@link ClientError}. */
 export class Collection {
   constructor(
-    private readonly target: KeyTarget,
+    private readonly target: CollectionTarget,
     private readonly calls: ClientCalls,
     private readonly nodes: NodeOrder,
     private readonly credentials: Credentials,
+    private readonly keyOrder: KeyOrder,
   ) {}
 
   /**
@@ -51,7 +55,8 @@ export class Collection {
     const controller = new AbortController();
     const forget = whenAborted(options.signal, () => controller.abort());
     try {
-      const opened = await this.open(queryString({ r: options.r }), controller.signal);
+      const open = () => this.open(queryString({ r: options.r }), controller.signal);
+      const opened = await this.keyOrder.run(this.target.bucket, [this.target.key], 'read', options, open);
       if (opened !== undefined) yield* piecesIn(opened.url, opened.body);
     } catch (cause) {
       if (!controller.signal.aborted) throw cause;
@@ -74,8 +79,10 @@ export class Collection {
   private async write(method: 'PUT' | 'POST', { contentType, members }: Piece, options: PieceOptions): Promise<void> {
     checkCall(options, 'write');
     const body = encodeValue({ json: members });
-    const send = (id: WriteId) => this.calls.write(method, this.target, { ...options, ...id, contentType }, body);
-    await writeOnce(send, options.idempotencyKey);
+    await this.keyOrder.run(this.target.bucket, [this.target.key], 'exclusive', options, (call) => {
+      const send = (id: WriteId) => this.calls.write(method, this.target, { ...call, ...id, contentType }, body);
+      return writeOnce(send, call.idempotencyKey);
+    });
   }
 
   /** Asks one node after another. Undefined if the key has no value. */

@@ -1,6 +1,9 @@
+import { isJsonObject } from '../core/text/exact-json.ts';
 import type { CrdtType } from '../core/versions/version.ts';
 import { checkCall, type KeepTtlOption, type PutOptions, type ReadOptions } from './call-options.ts';
 import { badArgument, badOption, ClientError } from './client-error.ts';
+import { isConditional } from './conditions.ts';
+import type { TurnKind } from './key-order.ts';
 import { fieldsOf } from './requests/response.ts';
 import type { ReadResult } from './results.ts';
 import { encodeValue } from './stored-value.ts';
@@ -35,6 +38,16 @@ export function handleName(type: CrdtType, bucket: string, key: string, more: re
   const name = `client.${type}(${[bucket, key].map((text) => JSON.stringify(text)).join(', ')})`;
   if (more.every((one) => one === undefined)) return name;
   throw badOption(`${name} takes no third argument: client.put(bucket, key, value) stores a value`);
+}
+
+/** Additions, and increments without bounds, commute if they set the same expiry. So a hot key needs no queue for them. */
+export function turnOfOperation(operation: object, options: PutOptions & KeepTtlOption): TurnKind {
+  const { update, ...others } = fieldsOf(operation);
+  const changes = [others, ...Object.values(fieldsOf(update))];
+  const onlyAdds = (change: unknown): boolean =>
+    isJsonObject(change) && Object.keys(change).every((name) => name === 'add' || name === 'increment');
+  if (!changes.every(onlyAdds) || isConditional(options)) return 'exclusive';
+  return `commutative ${JSON.stringify([options.ttl, options.expires, options.keepTtl])}`;
 }
 
 let hasWarned = false;

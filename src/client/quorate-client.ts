@@ -11,6 +11,7 @@ import {
   checkConditions,
   checkOptions,
   type DeleteOptions,
+  type DeletePrefixOptions,
   type KeysOptions,
   type ListOptions,
   type PatchOptions,
@@ -30,25 +31,24 @@ import {
   type WriteId,
   writeOnce,
 } from './client-calls.ts';
-import { ClientError, undefinedOn, withOutcome } from './client-error.ts';
+import { badOption, ClientError, undefinedOn } from './client-error.ts';
 import { ClusterAdmin } from './cluster-admin.ts';
 import { Collection } from './collection.ts';
 import { isConditional, optionsFor } from './conditions.ts';
-import { Counter, FieldMap, handleName, type MergedKey, TextSet } from './crdts.ts';
-import { keptOptions } from './kept-options.ts';
+import { Counter, FieldMap, handleName, type MergedKey, TextSet, turnOfOperation } from './crdts.ts';
+import { KeyOrder, type TurnKind } from './key-order.ts';
 import {
   type BatchItem,
   type BatchResult,
-  batchResults,
   checkItems,
   deleteItem,
-  encodeBatch,
   putItem,
   type SentItem,
   sentItem,
   updateItem,
 } from './many-keys/batch.ts';
-import { CallBatcher, type SentBatchOptions } from './many-keys/call-batcher.ts';
+import { BatchSender } from './many-keys/batch-sender.ts';
+import { CallBatcher } from './many-keys/call-batcher.ts';
 import { changeFeed } from './many-keys/change-feed.ts';
 import {
   allPages,
@@ -59,6 +59,7 @@ import {
   listedPartitionKey,
   listPage,
 } from './many-keys/listing.ts';
+import { PrefixDeletion } from './many-keys/prefix-deletion.ts';
 import { linesInOrder, type ScannedPage, scan } from './many-keys/scan.ts';
 import { type ChangeFeed, startFeed } from './many-keys/start-feed.ts';
 import { bucketPath, checkBucketAndKey, collectionPath, keyOfPath, objectPath, typePath } from './object-path.ts';
@@ -72,8 +73,7 @@ import {
 } from './patches.ts';
 import { type Credentials, credentialsOf } from './requests/credentials.ts';
 import { Hedging } from './requests/hedging.ts';
-import { badResponse, documentOf, type NodeResponse, problemOf, writeProblemOf } from './requests/response.ts';
-import { isTimeout, NODE_FAILED } from './requests/round.ts';
+import { badResponse, documentOf, type NodeResponse, problemOf } from './requests/response.ts';
 import { Transport } from './requests/transport.ts';
 import {
   type PostResult,
@@ -84,12 +84,13 @@ import {
   writeResult,
 } from './results.ts';
 import { readyCheck } from './routing/failed-nodes.ts';
-import { FixedOrder, type KeyUse, type NodeOrder, nodeUrls } from './routing/node-order.ts';
+import { FixedOrder, type NodeOrder, nodeUrls } from './routing/node-order.ts';
 import { fetchRing, RingRouter } from './routing/ring-router.ts';
 import { GivenZones, zoneFetcher } from './routing/zones.ts';
 import { encodeValue, hasBytes, type StoredValue } from './stored-value.ts';
-import { type UpdateCalls, type UpdateFunction, type UpdateResult, updateKey, valuesOf } from './update-key.ts';
+import { type UpdateFunction, type UpdateResult, updateKey } from './update-key.ts';
 import { UpdateQueues } from './update-queues.ts';
+import { updateWriter } from './update-writer.ts';
 
 const LINES_TYPE = 'application/x-ndjson';
 
@@ -103,9 +104,11 @@ const LINES_TYPE = 'application/x-ndjson';
  * {@link ClientOptions.retryWrites}.
  */
 export class QuorateClient extends ClusterAdmin {
-  private readonly transport: Transport;
   protected readonly calls: ClientCalls;
-  private readonly batcher: CallBatcher | undefined;
+  private readonly batches: BatchSender;
+  private readonly batcher: CallBatcher;
+  private readonly isBatching: boolean;
+  private readonly keyOrder: KeyOrder;
   private readonly router: RingRouter | undefined;
   private readonly order: NodeOrder;
   private readonly credentials: Credentials;
@@ -128,9 +131,12 @@ export class QuorateClient extends ClusterAdmin {
       this.router = new RingRouter(nodes, { fetchRing: fetch, isReady });
     }
     this.order = this.router ?? new FixedOrder(nodes, isReady, undefined, new GivenZones(zoneFetcher(credentials)));
-    this.transport = new Transport(this.order, credentials, hedge ? new Hedging() : undefined);
-    this.calls = new ClientCalls(this.transport, deadlineMs);
-    if (batch) this.batcher = new CallBatcher(this.sendBatch.bind(this), deadlineMs, this.nodeOf.bind(this));
+    const transport = new Transport(this.order, credentials, hedge ? new Hedging() : undefined);
+    this.calls = new ClientCalls(transport, deadlineMs);
+    this.batches = new BatchSender(this.calls, transport, this.router);
+    this.batcher = new CallBatcher(this.batches.send.bind(this.batches), deadlineMs, this.nodeOf.bind(this));
+    this.isBatching = Boolean(batch);
+    this.keyOrder = new KeyOrder(this.isBatching);
   }
 
   /**
@@ -141,9 +147,14 @@ export class QuorateClient extends ClusterAdmin {
    */
   async get(bucket: string, key: string, options: ReadOptions = {}): Promise<ReadResult> {
     checkCall(options, 'read');
+    const turn = options.dot === undefined ? 'batched' : 'read';
+    return this.keyOrder.run(bucket, [key], turn, options, (call) => this.read(bucket, key, call));
+  }
+
+  private async read(bucket: string, key: string, options: ReadOptions): Promise<ReadResult> {
     const { r, pr, sloppy, timeoutMs, signal } = options;
     const alone = (): Promise<ReadResult> => this.getAlone(targetOf(bucket, key), options);
-    if (this.batcher === undefined || options.dot !== undefined) return alone();
+    if (!this.isBatching || options.dot !== undefined) return alone();
     checkBucketAndKey(bucket, key);
     const item = { op: 'get', key } as const;
     const result = await this.batcher.add({ bucket, item, options: { r, pr, sloppy, timeoutMs, signal }, alone });
@@ -166,10 +177,10 @@ export class QuorateClient extends ClusterAdmin {
   async put(bucket: string, key: string, value: StoredValue, options: PutOptions = {}): Promise<WriteResult> {
     checkCall(options, 'write');
     const encoded = encodeValue(value);
-    return this.withRetries(optionsFor(`${bucket}/${key}`, options), (call) => {
+    return this.writeInTurn(bucket, key, optionsFor(`${bucket}/${key}`, options), (call) => {
       const alone = async (): Promise<WriteResult> =>
         writeResult(await this.calls.write('PUT', targetOf(bucket, key), call, encoded));
-      if (this.batcher === undefined || isAlone(call)) return alone();
+      if (this.isAlone(call)) return alone();
       const item = hasBytes(encoded) ? putItem(key, encoded, call) : ({ op: 'put', key } as const);
       return this.batchWrite(bucket, item, call, alone);
     });
@@ -195,10 +206,10 @@ export class QuorateClient extends ClusterAdmin {
    */
   async delete(bucket: string, key: string, options: DeleteOptions = {}): Promise<WriteResult> {
     checkCall(options, 'write');
-    return this.withRetries(options, (call) => {
+    return this.writeInTurn(bucket, key, options, (call) => {
       const alone = async (): Promise<WriteResult> =>
         writeResult(await this.calls.write('DELETE', targetOf(bucket, key), call));
-      return isAlone(call) ? alone() : this.batchWrite(bucket, deleteItem(key, call), call, alone);
+      return this.isAlone(call) ? alone() : this.batchWrite(bucket, deleteItem(key, call), call, alone);
     });
   }
 
@@ -211,8 +222,9 @@ export class QuorateClient extends ClusterAdmin {
     checkConditions(options, 'write');
     const send = (call: SentOptions) => this.sendTouch(targetOf(bucket, key), call);
     // Only linearizable buckets accept an idempotency key here. Without a condition, a touch can be repeated as it is.
-    if (this.retryWrites && !isConditional(options)) return writeOnce(() => send(options));
-    return this.withRetries(options, send);
+    return this.keyOrder.run(bucket, [key], 'exclusive', options, (call) =>
+      this.retryWrites && !isConditional(call) ? writeOnce(() => send(call)) : this.withRetries(call, send),
+    );
   }
 
   private async sendTouch(target: KeyTarget, options: SentOptions): Promise<WriteResult | undefined> {
@@ -264,7 +276,10 @@ export class QuorateClient extends ClusterAdmin {
     const [target, body] = [targetOf(bucket, key), Buffer.from(patchText(sent))];
     const call = { ...options, r: undefined, meta: undefined, contentType: PATCH_TYPES[sent.op] };
     const send = (name: WriteId) => this.calls.write('PATCH', target, { ...call, ...name }, { body }, true);
-    return patchResult(await writeOnce(send, options.idempotencyKey), `${bucket}/${key}`);
+    const response = await this.keyOrder.run(bucket, [key], 'exclusive', call, () =>
+      writeOnce(send, call.idempotencyKey),
+    );
+    return patchResult(response, `${bucket}/${key}`);
   }
 
   /**
@@ -283,21 +298,12 @@ export class QuorateClient extends ClusterAdmin {
   ): Promise<UpdateResult<Next>>;
   async update(bucket: string, key: string, next: UpdateFunction, options: UpdateOptions = {}): Promise<ReadResult> {
     checkCall(options, 'update');
-    const calls: UpdateCalls = {
-      read: () => this.get(bucket, key, { ...options, dot: undefined }),
-      write: async (value, replaced, name) => {
-        const [method, encoded] = value === undefined ? (['DELETE'] as const) : (['PUT', encodeValue(value)] as const);
-        const target = { ...targetOf(bucket, key), prefersFirstOwner: true };
-        const kept = options.keep ? keptOptions(options, valuesOf(replaced)) : options;
-        const sent = { ...kept, context: replaced.context, ...name };
-        const returnsValue = method === 'PUT';
-        const response = await this.calls.write(method, target, sent, encoded, returnsValue);
-        return readResult(response, `${bucket}/${key}`);
-      },
-      signal: options.signal,
-      attempts: options.attempts,
-    };
-    return updateKey(next, calls, this.updates, `${bucket}/${key}`);
+    return this.keyOrder.run(bucket, [key], 'exclusive', options, (call, admitLaterCalls) => {
+      const read = () => this.read(bucket, key, { ...call, dot: undefined });
+      const write = updateWriter(this.calls, targetOf(bucket, key), call);
+      const { signal, attempts } = call;
+      return updateKey(next, { read, write, admitLaterCalls, signal, attempts }, this.updates, `${bucket}/${key}`);
+    });
   }
 
   /**
@@ -339,41 +345,66 @@ export class QuorateClient extends ClusterAdmin {
     return {
       get: async (options = {}) => {
         checkCall(options, 'read');
-        return this.getAlone(target, { ...options, dot: undefined });
+        return this.keyOrder.run(bucket, [key], 'read', { ...options, dot: undefined }, (call) =>
+          this.getAlone(target, call),
+        );
       },
       operate: async (operation, options = {}, returnsValue = false) => {
         checkCall(options, 'write', ['keepTtl']);
         const encoded = encodeValue({ json: operation });
+        // For a batch: the same as in a single request, even if the program changes it while the call waits.
+        const sent = {
+          type,
+          operation: this.isBatching ? (parseExact(stringifyExact(operation)) as object) : operation,
+        };
         const callOptions = { ...options, contentType: undefined, meta: undefined };
         const alone = async (name: Partial<WriteId>): Promise<ReadResult> =>
           readResult(await this.calls.write('POST', target, { ...callOptions, ...name }, encoded, returnsValue), path);
         const send = async (name: Partial<WriteId>): Promise<ReadResult> => {
           // Writes in a batch return no value.
-          if (this.batcher === undefined || returnsValue || isAlone(name)) return alone(name);
-          // The same as in a single request, whose operation is JSON.
-          const sent = { type, operation: parseExact(stringifyExact(operation)) as object };
-          const item = updateItem(key, sent, { ...options, ...name });
-          const written = await this.batchWrite(bucket, item, { ...options, ...name }, () => alone(name));
+          if (returnsValue || this.isAlone(name)) return alone(name);
+          const call = { ...callOptions, ...name };
+          const written = await this.batchWrite(bucket, updateItem(key, sent, call), call, () => alone(name));
           return withoutContent({ kind: 'missing', ...written }, path);
         };
         const isKeyed = (options.idempotencyKey ?? undefined) !== undefined;
-        return isKeyed || !mayReadMinority(options) ? writeOnce(send, options.idempotencyKey) : send({});
+        const isRetried = isKeyed || !mayReadMinority(options);
+        return this.keyOrder.run(bucket, [key], turnOfOperation(sent.operation, options), callOptions, () =>
+          isRetried ? writeOnce(send, callOptions.idempotencyKey) : send({}),
+        );
       },
     };
   }
 
   /** A Redis list, hash, set or sorted set, to read or write in pieces. Errors: `bad-bucket`, `bad-key`. */
   collection(bucket: string, key: string): Collection {
-    return new Collection({ path: collectionPath(bucket, key), bucket, key }, this.calls, this.order, this.credentials);
+    const target = { path: collectionPath(bucket, key), bucket, key };
+    return new Collection(target, this.calls, this.order, this.credentials, this.keyOrder);
+  }
+
+  private writeInTurn(
+    bucket: string,
+    key: string,
+    options: PutOptions,
+    send: (options: SentOptions) => Promise<WriteResult>,
+  ): Promise<WriteResult> {
+    const turn = this.isRetried(options) ? 'exclusive' : 'batched';
+    return this.keyOrder.run(bucket, [key], turn, options, (call) => this.withRetries(call, send));
+  }
+
+  private isRetried(options: PutOptions): boolean {
+    const isKeyed = (options.idempotencyKey ?? undefined) !== undefined;
+    return isKeyed || isConditional(options) || (this.retryWrites && !mayReadMinority(options));
+  }
+
+  /** A retry of known age must send its own `Idempotency-Age`, which an item of a batch cannot. */
+  private isAlone({ firstSentMs }: SentOptions): boolean {
+    return !this.isBatching || firstSentMs !== undefined;
   }
 
   /** Retries a write while its outcome is unknown, if its options or the client's call for that. */
   private withRetries<Result>(options: PutOptions, send: (options: SentOptions) => Promise<Result>): Promise<Result> {
-    const isRetried =
-      (this.retryWrites && !mayReadMinority(options)) ||
-      isConditional(options) ||
-      (options.idempotencyKey ?? undefined) !== undefined;
-    if (!isRetried) return send(options);
+    if (!this.isRetried(options)) return send(options);
     return writeOnce((name) => send({ ...options, ...name }), options.idempotencyKey);
   }
 
@@ -383,7 +414,6 @@ export class QuorateClient extends ClusterAdmin {
     { w, pw, sloppy, timeoutMs, signal, isFirstAttempt }: SentOptions,
     alone: () => Promise<WriteResult>,
   ): Promise<WriteResult> {
-    if (this.batcher === undefined) return alone();
     checkBucketAndKey(bucket, item.key);
     const options = { w, pw, sloppy, timeoutMs, signal, ...(isFirstAttempt !== undefined && { isFirstAttempt }) };
     const written = async () => ({ kind: 'written', ...(await alone()) }) as const;
@@ -404,7 +434,12 @@ export class QuorateClient extends ClusterAdmin {
   ): Promise<readonly BatchResult[]> {
     checkCall(options, 'batch');
     checkItems(items);
-    return this.sendBatch(bucket, await Promise.all(items.map((item) => sentItem(bucket, item))), options);
+    const sent = Promise.all(items.map((item) => sentItem(bucket, item)));
+    // Its error is thrown in the batch's turn.
+    sent.catch(() => {});
+    const keys = this.isBatching ? [...new Set(items.map(({ key }) => key))] : [];
+    const turn: TurnKind = items.every(({ op }) => op === 'get') ? 'read' : 'exclusive';
+    return this.keyOrder.run(bucket, keys, turn, options, async (call) => this.batches.send(bucket, await sent, call));
   }
 
   /**
@@ -413,59 +448,6 @@ export class QuorateClient extends ClusterAdmin {
    */
   nodeOf(bucket: string, key: string): string | undefined {
     return this.router?.nodeOf(bucket, key);
-  }
-
-  private async sendBatch(
-    bucket: string,
-    items: readonly SentItem[],
-    { r, pr, w, pw, sloppy, timeoutMs, signal, ttl, isFirstAttempt }: SentBatchOptions,
-  ): Promise<readonly BatchResult[]> {
-    const isRead = items.every(({ op }) => op === 'get');
-    const call = {
-      method: 'POST',
-      path: bucketPath(bucket, 'batch'),
-      query: { r, pr, w, pw, sloppy, ttl },
-      timeoutMs,
-      signal,
-      ...encodeBatch(items),
-      use: this.useOf(bucket, items),
-      isRead,
-      hedgeAs: isRead ? 'batch-read' : undefined,
-      hasIdempotencyKey: items.every(({ op, idempotencyKey }) => op === 'get' || idempotencyKey !== undefined),
-      isFirstAttempt: isFirstAttempt && !isRead,
-    } as const;
-    const resultsOf = (response: NodeResponse) => this.resultsOfBatch(response, bucket, items);
-    if (isRead) return this.calls.readAll(call, resultsOf, (results) => results.filter(isUnavailable).length);
-    const response = await this.calls.send(call);
-    if (response.status !== 200) throw writeProblemOf(response);
-    const results = resultsOf(response);
-    if (response.followsUnknown !== true) return results;
-    // That this attempt has not applied a write says nothing about the earlier one.
-    return results.map((one) =>
-      one.kind === 'failed' && one.error.outcome === 'not_applied'
-        ? { ...one, error: withOutcome(one.error, 'unknown') }
-        : one,
-    );
-  }
-
-  /**
-   * If the node has failed some items, other nodes are asked first from now on. Not so for an overloaded owner with
-   * ring-aware routing: the others would only forward the items to it.
-   */
-  private resultsOfBatch(response: NodeResponse, bucket: string, items: readonly SentItem[]): readonly BatchResult[] {
-    const results = batchResults(response, bucket, items);
-    const isNodeFailure = (error: ClientError): boolean =>
-      error.code === 'overloaded' ? this.router === undefined : NODE_FAILED.has(error.code) || isTimeout(error);
-    if (results.some((one) => one.kind === 'failed' && isNodeFailure(one.error))) this.transport.avoid(response);
-    return results;
-  }
-
-  /** Sends a batch whose keys all have the same preferred owner to that node. */
-  private useOf(bucket: string, items: readonly SentItem[]): KeyUse {
-    const [first] = items;
-    const node = first && this.nodeOf(bucket, first.key);
-    const isOfOneNode = node !== undefined && items.every(({ key }) => this.nodeOf(bucket, key) === node);
-    return isOfOneNode ? { bucket, key: first?.key, prefersFirstOwner: true } : { bucket };
   }
 
   /** Writes a value like `put`, under a key that the server generates. */
@@ -508,8 +490,12 @@ export class QuorateClient extends ClusterAdmin {
   /** All pages of a bucket, unordered, which is faster: several partitions are read in parallel. */
   scan(bucket: string, options: ScanOptions = {}): AsyncGenerator<ListPage, void> {
     checkOptions(options, 'scan');
+    return this.scanUntil(undefined, bucket, options);
+  }
+
+  private scanUntil(signal: AbortSignal | undefined, bucket: string, options: ScanOptions) {
     return scan(
-      (position) => this.list(bucket, { ...options, ...position }),
+      (position) => this.list(bucket, { ...options, signal, ...position }),
       () => this.partitionsToScan(bucket, options),
     );
   }
@@ -527,9 +513,12 @@ export class QuorateClient extends ClusterAdmin {
   }
 
   private async partitionsToScan(bucket: string, options: ScanOptions): Promise<number> {
-    if (listedPartitionKey(bucket, options) !== undefined) return 1;
+    return listedPartitionKey(bucket, options) === undefined ? this.partitionCount(bucket) : 1;
+  }
+
+  private async partitionCount(bucket: string, signal?: AbortSignal): Promise<number> {
     // Unlike `cluster()`, this goes on to the members if the given nodes have failed.
-    const response = await this.calls.send({ method: 'GET', path: '/v1/cluster', use: { bucket } });
+    const response = await this.calls.send({ method: 'GET', path: '/v1/cluster', use: { bucket }, signal });
     if (response.status !== 200) throw problemOf(response);
     return documentOf<ClusterView>(response, 'partitions').partitions;
   }
@@ -551,6 +540,26 @@ export class QuorateClient extends ClusterAdmin {
   }
 
   /**
+   * Deletes all keys that begin with `prefix`, in batches, and returns their number. It is not atomic: keys that are
+   * written meanwhile may stay. A delete that nodes cannot serve is retried for a minute. After an error, call it again.
+   * Errors: `incomplete` if too few owners list their keys; `bad-parameter` for an empty prefix.
+   * @example const count = await client.deletePrefix('files', 'tenant-7/');
+   */
+  async deletePrefix(bucket: string, prefix: string, options: DeletePrefixOptions = {}): Promise<number> {
+    checkOptions(options, 'deletePrefix');
+    // An empty prefix is more likely an empty variable.
+    if (typeof prefix !== 'string' || prefix === '')
+      throw badOption('prefix: expected text that is not empty. To delete all keys, use bucket(name).delete()');
+    const remove = (key: string, call: DeleteOptions): Promise<WriteResult> => {
+      const alone = async () => writeResult(await this.calls.write('DELETE', targetOf(bucket, key), call));
+      const send = () => this.batchWrite(bucket, deleteItem(key, call), call, alone);
+      return this.keyOrder.run(bucket, [key], 'batched', call, send);
+    };
+    const calls = { scan: (range: ScanOptions) => this.scanUntil(options.signal, bucket, range), delete: remove };
+    return new PrefixDeletion(calls, prefix, options).run();
+  }
+
+  /**
    * The change feed of a bucket, without end. The last state of each key is delivered at least once, and in order.
    * Fails over to another node if one dies; ends when the loop does, or without an error by `signal`.
    * @example
@@ -563,7 +572,11 @@ export class QuorateClient extends ClusterAdmin {
     const { since, signal, ...query } = options;
     const target = `${bucketPath(bucket, 'changes')}${queryString(query)}`;
     const feed = { bucket, target, since: since ?? 'now', signal };
-    return startFeed(feed, (from) => changeFeed(from, this.order, this.credentials));
+    return startFeed(
+      feed,
+      (from) => changeFeed(from, this.order, this.credentials),
+      (until) => this.partitionCount(bucket, until),
+    );
   }
 
   /** The properties of a bucket, and its deletion. Errors: `bad-bucket`. */
@@ -574,9 +587,3 @@ export class QuorateClient extends ClusterAdmin {
 }
 
 const targetOf = (bucket: string, key: string): KeyTarget => ({ path: objectPath(bucket, key), bucket, key });
-
-const isUnavailable = (item: BatchResult): boolean =>
-  item.kind === 'failed' && (item.error.problem.status === 503 || isTimeout(item.error));
-
-/** Whether the write is a retry of known age. It must send its own `Idempotency-Age`, which an item of a batch cannot. */
-const isAlone = ({ firstSentMs }: SentOptions): boolean => firstSentMs !== undefined;

@@ -30,6 +30,8 @@ export interface UpdateCalls {
   read(): Promise<ReadResult>;
   /** Returns what the coordinator holds after a put; `missing` after a delete. */
   write(value: StoredValue | undefined, replaced: ReadResult, name: WriteId): Promise<ReadResult>;
+  /** Lets later calls for the key pass this update. Without that, it would wait for ever for any of them. */
+  readonly admitLaterCalls?: () => void;
   readonly signal?: AbortSignal | undefined;
   readonly attempts?: number | undefined;
 }
@@ -57,6 +59,8 @@ export async function updateKey(
   };
   let endTurn: (() => void) | undefined;
   const lineUp = async (): Promise<void> => {
+    // The update before this one may be waiting for such a call.
+    if (endTurn === undefined && queues.isContended(key)) calls.admitLaterCalls?.();
     endTurn ??= await queues.takeTurn(key, calls.signal);
   };
   try {
@@ -89,7 +93,10 @@ async function runRounds(next: UpdateFunction, calls: UpdateCalls, lineUp: () =>
       await lineUp();
       return calls.read();
     };
-    const returned = await next(valuesOf(read));
+    const result = next(valuesOf(read));
+    // An async function may call the client for this very key.
+    if (typeof Object(result).then === 'function') calls.admitLaterCalls?.();
+    const returned = await result;
     const value = returned === DELETE ? undefined : returned;
     if (value === UNCHANGED || (value === undefined && read.kind === 'missing')) return read;
     if (returned === undefined) warnOfDelete();

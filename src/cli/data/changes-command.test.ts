@@ -7,12 +7,12 @@ afterEach(() => server?.stop());
 
 const MILK = { dot: '1.2.3', contentType: 'text/plain', value: 'milk', lastModified: '2026', meta: {} };
 const STREAM = [
-  { cursor: 'c1' },
+  { cursor: 'c1', loaded: false },
   { reset: 3 },
   { key: 'a', part: 3, context: 'x', siblings: [MILK] },
   { key: 'b', part: 3, context: 'y', siblings: [] },
   { complete: 3 },
-  { cursor: 'c2' },
+  { cursor: 'c2', loaded: true },
 ];
 const KEYS = [
   { key: 'a', part: 3, context: 'x' },

@@ -1,15 +1,14 @@
-import type { BatchOptions, ScanOptions } from '../../client/call-options.ts';
-import { checkComplete } from '../../client/many-keys/listing.ts';
+import type { DeleteOptions, DeletePrefixOptions, ScanOptions } from '../../client/call-options.ts';
+import { PrefixDeletion } from '../../client/many-keys/prefix-deletion.ts';
 import { FatalError } from '../../contracts/errors.ts';
-import { isByZone } from '../../core/quorum/quorum-spec.ts';
 import { EXIT } from '../exit-codes.ts';
 import { countOf, progressText, readableCount } from '../progress.ts';
 import type { UrlOptions } from '../remote-command.ts';
 import { confirmDeletion, forTerminal, LiveLines, ownCommand, print, say } from '../terminal.ts';
 import { bulkClientOf } from './bulk-client.ts';
-import { BULK_TIMEOUT_MS, KeyWriter } from './key-writer.ts';
+import { KeyErrors, reportDelay } from './key-errors.ts';
 
-export interface DeletePrefixOptions extends Pick<BatchOptions, 'r' | 'w' | 'pw' | 'sloppy'>, UrlOptions {
+interface CommandOptions extends DeletePrefixOptions, UrlOptions {
   readonly yes?: true;
 }
 
@@ -17,16 +16,15 @@ export interface DeletePrefixOptions extends Pick<BatchOptions, 'r' | 'w' | 'pw'
  * Deletes all keys with the prefix, after showing their number and asking for confirmation. Returns the exit code.
  * Errors: ClientError `incomplete`, if keys cannot be counted; FatalError (2), if there is no terminal to ask.
  */
-export async function deletePrefix(bucket: string, prefix: string, options: DeletePrefixOptions): Promise<number> {
+export async function deletePrefix(bucket: string, prefix: string, options: CommandOptions): Promise<number> {
   const { url, yes, r, w, pw, sloppy } = options;
   const client = await bulkClientOf(url, { batch: true });
-  // An owner that has just come back may not have all keys yet. Listings accept no level by zone.
-  const wanted: ScanOptions = { prefix, r: r === undefined || isByZone(r) ? 'quorum' : r, timeoutMs: BULK_TIMEOUT_MS };
-  let total = 0;
-  for await (const page of client.scan(bucket, wanted)) {
-    checkComplete(page);
-    total += page.keys.length;
-  }
+  const calls = {
+    scan: (range: ScanOptions) => client.scan(bucket, range),
+    delete: (key: string, call: DeleteOptions) => client.delete(bucket, key, call),
+  };
+  const deletion = new PrefixDeletion(calls, prefix, { r, w, pw, sloppy });
+  const total = await deletion.count();
   const which = prefix === '' ? `all ${readableCount(total)} keys of ${bucket}` : keysWith(total, bucket, prefix);
   if (total === 0) {
     say(`nothing to delete: ${which}`);
@@ -38,24 +36,30 @@ export async function deletePrefix(bucket: string, prefix: string, options: Dele
     throw new FatalError(`${yes ? '--yes needs a prefix: ' : ''}this would delete ${which}. ${instead}`, EXIT.usage);
   }
   if (!yes && !(await confirmDeletion(which))) return EXIT.error;
-  const writer = await KeyWriter.of(client, bucket, { r, w, pw, sloppy });
+  const errors = new KeyErrors();
+  const deleted = await runWithProgress(deletion, total, errors);
+  await print(`deleted ${keysWith(deleted, bucket, prefix)}\n`);
+  return errors.count === 0 ? EXIT.ok : EXIT.error;
+}
+
+/** Errors: FatalError after many keys have failed. */
+function runWithProgress(deletion: PrefixDeletion, total: number, errors: KeyErrors): Promise<number> {
   const status = new LiveLines({ isDelayed: true });
   const { isTerminal } = status;
   const beganMs = performance.now();
-  try {
-    for await (const page of client.scan(bucket, wanted)) {
-      checkComplete(page);
-      await writer.write(page.keys.map((key) => ({ name: forTerminal(key, isTerminal), key, bytes: 0, versions: [] })));
-      const perSecond = writer.written / ((performance.now() - beganMs) / 1000);
-      const progress = { done: writer.written, total: Math.max(total, writer.written), perSecond };
+  const running = deletion.run({
+    onProgress(done) {
+      const perSecond = done / ((performance.now() - beganMs) / 1000);
+      const progress = { done, total: Math.max(total, done), perSecond };
       status.show([`deleting: ${progressText(progress, isTerminal, readableCount)}`]);
-    }
-    await writer.end();
-  } finally {
-    status.show([]);
-  }
-  await print(`deleted ${keysWith(writer.written, bucket, prefix)}\n`);
-  return writer.errors === 0 ? EXIT.ok : EXIT.error;
+    },
+    onDelay: (key, error) => reportDelay(forTerminal(key, isTerminal), error),
+    onFailure(key, error) {
+      errors.report(forTerminal(key, isTerminal), error);
+      errors.checkLimit();
+    },
+  });
+  return running.finally(() => status.show([]));
 }
 
 const keysWith = (count: number, bucket: string, prefix: string): string =>

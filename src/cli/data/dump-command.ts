@@ -1,5 +1,6 @@
 import { tmpdir } from 'node:os';
 import { dirname } from 'node:path';
+import { BULK_TIMEOUT_MS } from '../../client/many-keys/bulk-retries.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 import { FatalError } from '../../contracts/errors.ts';
 import { bufferOf } from '../../core/bytes.ts';
@@ -11,7 +12,6 @@ import { forTerminal, LiveLines, print } from '../terminal.ts';
 import { bulkClientOf } from './bulk-client.ts';
 import { withPieces } from './dump-pieces.ts';
 import { dumpTable } from './dump-table.ts';
-import { BULK_TIMEOUT_MS } from './key-writer.ts';
 import { exitCodeOf } from './list-command.ts';
 
 export interface DumpOptions extends Pick<UrlOptions, 'url'> {

@@ -2,12 +2,12 @@
 import { setTimeout } from 'node:timers/promises';
 import { ClientError } from '../../client/client-error.ts';
 import type { ReadPiece } from '../../client/collection.ts';
+import { TRANSIENT } from '../../client/many-keys/bulk-retries.ts';
 import { NEWLINE } from '../../client/many-keys/listing.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 import { fieldsOf } from '../../client/requests/response.ts';
 import { FatalError } from '../../contracts/errors.ts';
 import { bufferOf } from '../../core/bytes.ts';
-import { TRANSIENT } from './key-writer.ts';
 
 /** Finds candidate lines without parsing them. Values have escaped quotes, but the operation of a map may match too. */
 const MARK = ',"tooLarge":{';

@@ -1,14 +1,12 @@
 import { randomUUID } from 'node:crypto';
-import { setTimeout } from 'node:timers/promises';
 import type { BatchOptions } from '../../client/call-options.ts';
 import { ClientError, hasCode } from '../../client/client-error.ts';
 import { isOfLinearizable } from '../../client/conditions.ts';
+import { BULK_TIMEOUT_MS, BulkRetries, bulkWriteR, TRANSIENT } from '../../client/many-keys/bulk-retries.ts';
 import { checkComplete } from '../../client/many-keys/listing.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
-import { NODE_FAILED } from '../../client/requests/round.ts';
 import type { Content, ReadResult } from '../../client/results.ts';
-import { FatalError, messageOf } from '../../contracts/errors.ts';
-import { jitteredBackoffMs } from '../../core/backoff.ts';
+import { messageOf } from '../../contracts/errors.ts';
 import { CRDT_RULES } from '../../core/crdt/crdt-rules.ts';
 import { type Hashes, loadHashes } from '../../system/hash.ts';
 import {
@@ -19,8 +17,8 @@ import {
   type DumpedVersion,
   dumpedKeyOf,
 } from '../load/dump-line.ts';
-import { say } from '../terminal.ts';
 import { KeyCount } from './key-count.ts';
+import { KeyErrors, reportDelay } from './key-errors.ts';
 import { PieceWrites, piecesOfLine } from './piece-writes.ts';
 
 export interface KeyToWrite extends DumpedKey {
@@ -33,17 +31,6 @@ const KEYS_MAX = 1800;
 const BYTES_MAX = 8 * 1024 * 1024;
 /** Writes start when this share is free, so that they form one batch. Larger batches are no cheaper per key. */
 const BATCH_SHARE = 1 / 3;
-/** After this many errors, the whole input is probably wrong. */
-const ERRORS_MAX = 100;
-/** The minimum number of attempts, and the minimum time to retry: as long as a node may take to restart. */
-const ATTEMPTS_MIN = 10;
-const RESTART_MS = 60_000;
-/** Failures that pass sooner are not reported. */
-const SILENT_ATTEMPTS = 3;
-const BACKOFF = { firstMs: 100, maxMs: 1000, jitter: [1, 2] } as const;
-export const TRANSIENT: ReadonlySet<string> = new Set([...NODE_FAILED, 'quorum-not-met', 'deadline-exceeded']);
-/** The maximum timeout of a request, since no user is waiting for a single one. */
-export const BULK_TIMEOUT_MS = 60_000;
 
 const INCOMPLETE = '. The collection may be incomplete now: load it again';
 
@@ -56,12 +43,10 @@ type Writes = () => readonly Promise<unknown>[];
  * if the new one is rejected. Only a large collection takes several steps, one for each piece.
  *
  * So writes can be retried even if they may have been applied, which the client never does by itself.
- *
- * It replaces what a majority has, unless it is given an `r`. With the bucket's `r` or `writeR`, it could report a key
- * as replaced or deleted although a value that one owner had missed is still there.
  */
 export class KeyWriter {
-  errors = 0;
+  readonly errors = new KeyErrors();
+  private readonly retries = new BulkRetries(reportDelay);
   private readonly done: KeyCount;
   private readonly open = new Set<string>();
   private openBytes = 0;
@@ -69,10 +54,7 @@ export class KeyWriter {
   private readonly earlier = new Map<string, DumpedKey>();
   private isClosed = false;
   private ended = (): void => {};
-  private pausing: Promise<void> | undefined;
-  private hasWaited = false;
   private keepsSiblings = false;
-  private progressMs = performance.now();
   private readonly options: BatchOptions;
   private readonly r: BatchOptions['r'];
   private readonly pieces: PieceWrites;
@@ -83,7 +65,7 @@ export class KeyWriter {
     { r, ...options }: BatchOptions,
     { hash64 }: Hashes,
   ) {
-    this.r = r ?? (options.w === 'all' ? 'all' : 'quorum');
+    this.r = bulkWriteR({ r, w: options.w });
     this.options = { ...options, timeoutMs: BULK_TIMEOUT_MS };
     this.pieces = new PieceWrites(client, bucket, this.options);
     this.done = new KeyCount(hash64);
@@ -110,7 +92,7 @@ export class KeyWriter {
   async end(): Promise<void> {
     await this.until(() => this.open.size === 0);
     for (const key of this.pieces.unfinished)
-      this.failed(JSON.stringify(key), `its last piece is missing${INCOMPLETE}`);
+      this.errors.report(JSON.stringify(key), `its last piece is missing${INCOMPLETE}`);
   }
 
   /** Waits until each deleted key has its new or its old value. Call it before exiting, even after an error. */
@@ -127,12 +109,8 @@ export class KeyWriter {
     return 1 - Math.max(this.open.size / KEYS_MAX, this.openBytes / BYTES_MAX);
   }
 
-  failed(name: string, error: unknown): void {
-    if (this.errors++ < ERRORS_MAX) say(`${name}: ${messageOf(error)}`);
-  }
-
   private async until(condition: () => boolean): Promise<void> {
-    const isDone = (): boolean => condition() || this.errors >= ERRORS_MAX;
+    const isDone = (): boolean => condition() || this.errors.isAtLimit;
     if (!isDone()) {
       await new Promise<void>((resolve) => {
         this.ended = () => {
@@ -140,11 +118,7 @@ export class KeyWriter {
         };
       });
     }
-    this.checkErrorLimit();
-  }
-
-  checkErrorLimit(): void {
-    if (this.errors >= ERRORS_MAX) throw new FatalError(`stopped after ${ERRORS_MAX} errors`);
+    this.errors.checkLimit();
   }
 
   /** Never rejects. */
@@ -155,7 +129,7 @@ export class KeyWriter {
       if (key.piece === undefined) await this.writeWhole(key);
       else await this.writePieces(key, [key.piece]);
     } catch (error) {
-      this.failed(key.name, await this.writeBack(key.key, error));
+      this.errors.report(key.name, await this.writeBack(key.key, error));
     }
     this.open.delete(key.key);
     this.earlier.delete(key.key);
@@ -178,7 +152,7 @@ export class KeyWriter {
 
   private writeValues(key: KeyToWrite, { deletesFirst }: { readonly deletesFirst: boolean }): Promise<void> {
     let operation: Writes | undefined;
-    return this.withRetries(key.name, async () => {
+    return this.retries.run(key.name, async () => {
       const live = withoutExpired(key);
       if (live.merged === undefined) return this.replace(live, deletesFirst);
       // Retries must repeat the operation: nodes reject a different one with the same idempotency key.
@@ -202,7 +176,7 @@ export class KeyWriter {
       // Removing what is not there changes only the expiry.
       const value = this.client.merged(merged.type, this.bucket, key.key);
       const options = { ...this.options, expires: merged.expires };
-      await this.withRetries(key.name, () => value.operate({ remove: [randomUUID()] }, options));
+      await this.retries.run(key.name, () => value.operate({ remove: [randomUUID()] }, options));
     }
   }
 
@@ -211,29 +185,12 @@ export class KeyWriter {
       try {
         const write = this.pieces.writeOf(key, piece);
         if (write === undefined) return;
-        await this.withRetries(name, write);
+        await this.retries.run(name, write);
       } catch (cause) {
         const isRejected = cause instanceof ClientError && !TRANSIENT.has(cause.code);
         throw piece.number === 1 && isRejected ? cause : new Error(`${messageOf(cause)}${INCOMPLETE}`, { cause });
       }
       if (piece.isLast) this.done.add(key);
-    }
-  }
-
-  /** Retries with backoff while nodes temporarily cannot accept the write. */
-  private async withRetries(name: string, write: () => Promise<unknown>): Promise<void> {
-    const beganMs = performance.now();
-    for (let attempt = 1; ; attempt++) {
-      try {
-        await write();
-        this.progressMs = performance.now();
-        return;
-      } catch (error) {
-        if (!this.isTransient(error, attempt, beganMs)) throw error;
-        if (attempt >= SILENT_ATTEMPTS) this.reportDelay(name, error);
-        const { retryAfterS = 0 } = error.problem;
-        await this.pause(jitteredBackoffMs({ ...BACKOFF, minMs: retryAfterS * 1000 }, attempt - 1, Math.random()));
-      }
     }
   }
 
@@ -262,27 +219,6 @@ export class KeyWriter {
     } catch (cause) {
       return new Error(`${messageOf(error)}. The earlier value may have been deleted: ${messageOf(cause)}`, { cause });
     }
-  }
-
-  private isTransient(error: unknown, attempt: number, beganMs: number): error is ClientError {
-    if (!(error instanceof ClientError) || !TRANSIENT.has(error.code)) return false;
-    // Overloaded nodes are retried for as long as there is any progress.
-    const sinceMs = error.code === 'overloaded' ? Math.max(beganMs, this.progressMs) : beganMs;
-    return attempt < ATTEMPTS_MIN || performance.now() < sinceMs + RESTART_MS;
-  }
-
-  /** Reports this only once, because the other keys wait for the same reason. */
-  private reportDelay(name: string, error: unknown): void {
-    if (!this.hasWaited) say(`${name} is delayed: ${messageOf(error)}`);
-    this.hasWaited = true;
-  }
-
-  /** Keys that were rejected together are retried together, to share requests again. */
-  private pause(ms: number): Promise<void> {
-    this.pausing ??= setTimeout(ms).then(() => {
-      this.pausing = undefined;
-    });
-    return this.pausing;
   }
 
   private replace(key: KeyToWrite, deletesFirst: boolean): Promise<unknown> {

@@ -88,7 +88,7 @@ export async function changes(bucket: string, options: ChangesCommandOptions): P
 }
 
 function lineOf(event: Exclude<FeedEvent, { kind: 'interrupted' }>, keysOnly: boolean): string {
-  if (event.kind === 'cursor') return JSON.stringify({ cursor: event.cursor });
+  if (event.kind === 'cursor') return JSON.stringify({ cursor: event.cursor, loaded: event.loaded });
   if (event.kind !== 'change') return JSON.stringify({ [event.kind]: event.part });
   const { key, part, context, etag, siblings, deleted } = event;
   const state = keysOnly ? (deleted ? { deleted } : {}) : { siblings: siblings.map(versionDocument) };

@@ -46,7 +46,7 @@ export async function load(bucket: string, file: string | undefined, options: Lo
     await writer.close();
     status.show([]);
   }
-  const { written, errors } = writer;
+  const [written, errors] = [writer.written, writer.errors.count];
   const failed = errors === 0 ? '' : `, ${countOf(errors, 'line')} failed`;
   await print(`${bucket}: ${countOf(written, 'key')} loaded${failed}\n`);
   return errors === 0 ? EXIT.ok : EXIT.error;
@@ -67,8 +67,8 @@ async function loadAll(
     keys.set(key.piece === undefined ? key.key : key, key);
   };
   const failed = (name: string, error: unknown): void => {
-    writer.failed(name, error);
-    writer.checkErrorLimit();
+    writer.errors.report(name, error);
+    writer.errors.checkLimit();
   };
   const reader = new KeyReader(options.key, take, failed, new KeyCount((await loadHashes()).hash64));
   const file = new FileDecoder((beginning) => reader.begin(beginning), options.encoding);
@@ -95,7 +95,7 @@ async function loadAll(
     await file.end();
   } catch (error) {
     if (error instanceof FatalError) throw error;
-    writer.failed('the file', error);
+    writer.errors.report('the file', error);
   }
   await writer.write(keys.values());
   await writer.end();

@@ -231,3 +231,47 @@ describe('with the option batch, calls of one turn', () => {
     expect(outcomes).toMatchObject([{ reason: { code: 'unreachable' } }, { reason: { code: 'unreachable' } }]);
   });
 });
+
+describe('deletePrefix', () => {
+  const fill = (client: QuorateClient, keys: readonly string[]) =>
+    Promise.all(keys.map((key) => client.put('b', key, '')));
+
+  it('deletes more than a page in batches, and no other key', async () => {
+    const { client, gathering, posts } = await start();
+    await fill(gathering, ['a', 'b', ...Array.from({ length: 1200 }, (_, i) => `a/${i}`)]);
+    const before = await posts();
+    expect(await client.deletePrefix('b', 'a/')).toBe(1200);
+    expect((await posts()) - before).toBeLessThan(300);
+    expect((await client.list('b')).keys).toEqual(['a', 'b']);
+  });
+
+  it.each([
+    ['quorum-not-met', 2, []],
+    ['forbidden', expect.objectContaining({ code: 'forbidden', outcome: 'unknown' }), ['k1']],
+  ] as const)('retries a delete after %s only if that may pass', async (code, result, left) => {
+    const { client, store } = await start();
+    await fill(client, ['k1', 'k2']);
+    const write = store.write.bind(store);
+    store.write = () => {
+      store.write = write;
+      return Promise.reject(new StoreError(code, 'not now', { outcome: 'not_applied' }));
+    };
+    expect(await client.deletePrefix('b', 'k').catch((error) => error)).toEqual(result);
+    expect((await client.list('b')).keys).toEqual(left);
+  });
+
+  it.each([
+    ['', {}, 'bad-parameter'],
+    [undefined, {}, 'bad-parameter'],
+    ['k', { ifMatch: '"1"' }, 'bad-parameter'],
+    ['k', { signal: AbortSignal.abort() }, 'aborted'],
+  ])('deletes nothing for the prefix %j with %j', async (prefix, options, code) => {
+    const { client } = await start();
+    await fill(client, ['k']);
+    await expect(client.deletePrefix('b', prefix as string, options as object)).rejects.toMatchObject({
+      code,
+      outcome: 'not_applied',
+    });
+    expect((await client.list('b')).keys).toEqual(['k']);
+  });
+});

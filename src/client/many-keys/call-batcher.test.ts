@@ -130,3 +130,30 @@ it('calls whose keys have different nodes go out in different batches, and those
     ['bb', 'dd'],
   ]);
 });
+
+it('a call does not overtake an earlier one by following an aborted one', async () => {
+  const batcher = new CallBatcher(async () => [], 60_000);
+  const ended: string[] = [];
+  const call = (name: string, options: BatchOptions, wait?: Promise<void>) => {
+    const alone = async () => {
+      await wait;
+      ended.push(name);
+      return WRITTEN;
+    };
+    return batcher.add({ bucket: 'b', item: { op: 'delete', key: 'k' }, options, alone });
+  };
+  let release = (): void => {};
+  const slow = call(
+    'slow',
+    { w: 1 },
+    new Promise((resolve) => {
+      release = resolve;
+    }),
+  );
+  await call('aborted', { w: 2, signal: AbortSignal.abort() });
+  const last = call('last', { w: 3 });
+  await new Promise((resolve) => setImmediate(resolve));
+  release();
+  await Promise.all([slow, last]);
+  expect(ended).toEqual(['aborted', 'slow', 'last']);
+});

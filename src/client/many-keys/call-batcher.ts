@@ -121,6 +121,8 @@ export class CallBatcher {
         .finally(ignoreSignal);
     });
     await this.sendBatched(group.calls, group);
+    // Later groups wait only for this one, so even an aborted one must not end before those that it follows.
+    await Promise.all(group.after);
     for (const { keyId } of group.calls) if (this.latest.get(keyId) === group) this.latest.delete(keyId);
     group.end();
   }

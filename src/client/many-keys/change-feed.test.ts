@@ -193,6 +193,62 @@ describe('a feed from now', () => {
   });
 });
 
+describe('loaded', () => {
+  const BEGINNING = { since: 'beginning' };
+  const change = (key: string, part: number) => ({ key, part, context: 'c' });
+
+  /** The keys that a loop has handled when `loaded` resolves. */
+  async function keysWhenLoaded(...nodes: readonly CannedServer[]): Promise<readonly string[]> {
+    const end = new AbortController();
+    const changes = clientOf(...nodes).changes('b', { ...BEGINNING, signal: end.signal });
+    const keys: string[] = [];
+    const loaded = changes.loaded.then(() => [...keys]).finally(() => end.abort());
+    for await (const event of changes) {
+      await new Promise((resolve) => setImmediate(resolve));
+      if (event.kind === 'change') keys.push(event.key);
+    }
+    return loaded;
+  }
+
+  it('resolves when the loop has handled all keys, also from several nodes', async () => {
+    const first = await aNode(feed([change('a', 0), { cursor: 'c1', loaded: false }]), 'cut');
+    const second = await aNode(feed([change('b', 1), { cursor: 'c2', loaded: true }, change('later', 1)], true));
+    expect(await keysWhenLoaded(first, second)).toEqual(['a', 'b']);
+  });
+
+  it('counts the parts if a node of release 0.11.0 continues the feed', async () => {
+    const part = (at: number, key: string) => [{ reset: at }, change(key, at), { complete: at }];
+    const first = await aNode(feed([...part(0, 'a'), { cursor: 'c1', loaded: false }]), 'cut');
+    const lines = [
+      { cursor: 'c1' },
+      ...part(0, 'a'),
+      ...part(1, 'b'),
+      { cursor: 'c2' },
+      ...part(2, 'c'),
+      { cursor: 'c3' },
+    ];
+    const old = await aNode(feed(lines, true), { status: 200, body: '{"partitions":3}' });
+    expect(await keysWhenLoaded(first, old)).toEqual(['a', 'a', 'b', 'c']);
+  });
+
+  it('rejects with the error of the feed', async () => {
+    const changes = clientOf(await aNode(problem(403, 'forbidden', 'Refused', 'why'))).changes('b', BEGINNING);
+    await expect(changes.next()).rejects.toMatchObject({ code: 'forbidden' });
+    // An unhandled rejection would be reported by now.
+    await new Promise((resolve) => setImmediate(resolve));
+    await expect(changes.loaded).rejects.toMatchObject({ code: 'forbidden' });
+  });
+
+  it.each(['signal', 'return', 'break'])('rejects if the feed is ended first, by %s', async (way) => {
+    const controller = new AbortController();
+    const node = await aNode(feed([{ cursor: 'c1', loaded: false }], true));
+    const changes = clientOf(node).changes('b', { ...BEGINNING, signal: controller.signal });
+    if (way === 'signal') controller.abort();
+    else await (way === 'return' ? changes.return() : until('cursor', changes));
+    await expect(changes.loaded).rejects.toMatchObject({ code: 'aborted' });
+  });
+});
+
 describe('a feed fails', () => {
   it.each([
     [400, 'bad-parameter'],

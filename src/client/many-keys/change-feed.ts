@@ -159,8 +159,11 @@ export type FeedEvent =
   | { readonly kind: 'reset'; readonly part: number }
   /** The snapshot is complete: these are all keys of the part. */
   | { readonly kind: 'complete'; readonly part: number; readonly keys: ReadonlySet<string> }
-  /** You have everything up to here: a later feed can continue `since` this cursor. Comes at least every 10 s. */
-  | { readonly kind: 'cursor'; readonly cursor: string }
+  /**
+   * You have everything up to here: a later feed can continue `since` this cursor. Comes at least every 10 s. `loaded`
+   * is that of the present connection: prefer {@link ChangeFeed.loaded}.
+   */
+  | { readonly kind: 'cursor'; readonly cursor: string; readonly loaded?: boolean }
   /** The connection broke, and changes are delayed until the next event. The feed reconnects by itself. */
   | { readonly kind: 'interrupted'; readonly error: ClientError };
 
@@ -192,7 +195,7 @@ function lineOf(line: Uint8Array, bucket: string, url: string): Line | undefined
   const response: NodeResponse = { status: 200, headers: new Map(), body: line, url, isWrite: false };
   const document = jsonOf(response);
   if (typeof document !== 'object') throw badResponse(response, 'an invalid line in a change feed');
-  const { key, part, context, etag, siblings, deleted, reset, complete, cursor, error } = fieldsOf(document);
+  const { key, part, context, etag, siblings, deleted, reset, complete, cursor, loaded, error } = fieldsOf(document);
   if (typeof key === 'string') {
     if (typeof part !== 'number') throw badResponse(response, 'a change without its part');
     const found = siblings === undefined ? [] : siblingsOf(siblings, response, `${bucket}/${key}`);
@@ -207,7 +210,7 @@ function lineOf(line: Uint8Array, bucket: string, url: string): Line | undefined
       deleted: isDeleted,
     };
   }
-  if (typeof cursor === 'string') return { kind: 'cursor', cursor };
+  if (typeof cursor === 'string') return { kind: 'cursor', cursor, ...(typeof loaded === 'boolean' && { loaded }) };
   if (typeof reset === 'number') return { kind: 'reset', part: reset };
   if (typeof complete === 'number') return { kind: 'complete', part: complete };
   if (error === undefined) return undefined;

@@ -1,5 +1,6 @@
 import { whenAborted } from '../requests/deadline.ts';
 import type { Feed, FeedEvent } from './change-feed.ts';
+import { FeedLoading } from './feed-loading.ts';
 
 /** The events of a bucket, for `for await`. */
 export interface ChangeFeed extends AsyncGenerator<FeedEvent, void> {
@@ -9,31 +10,53 @@ export interface ChangeFeed extends AsyncGenerator<FeedEvent, void> {
    * program need not await or catch it.
    */
   readonly ready: Promise<void>;
+  /**
+   * Resolves once the loop has handled every key that existed, or from a cursor every change that it had missed. So
+   * await it beside the loop, not before. Rejects with the loop's error, or with `aborted` if the feed is ended first.
+   * A program need not await or catch it.
+   */
+  readonly loaded: Promise<void>;
 }
 
 type Events = AsyncGenerator<FeedEvent, void>;
 
 /** Turns `now` into a cursor immediately. That connection is closed, since the program may never iterate. */
-export function startFeed(feed: Feed, follow: (feed: Feed) => Events): ChangeFeed {
-  if (feed.since !== 'now') return Object.assign(follow(feed), { ready: Promise.resolve() });
+export function startFeed(
+  feed: Feed,
+  follow: (feed: Feed) => Events,
+  countParts: (signal: AbortSignal) => Promise<number>,
+): ChangeFeed {
   const fetching = new AbortController();
-  const forget = whenAborted(feed.signal, () => fetching.abort());
-  let since = 'now';
-  const ready = firstCursor(follow({ ...feed, signal: fetching.signal }))
-    .finally(forget)
-    .then((cursor) => {
-      since = cursor ?? since;
-    });
+  const loading = new FeedLoading(feed, countParts);
+  let { since } = feed;
+  async function fixStart(): Promise<void> {
+    const forget = whenAborted(feed.signal, () => fetching.abort());
+    since = (await firstCursor(follow({ ...feed, signal: fetching.signal })).finally(forget)) ?? since;
+  }
+  const ready = since === 'now' ? fixStart() : Promise.resolve();
   const settled = ready.catch(() => {});
   async function* resume(): Events {
     await settled;
-    yield* follow({ ...feed, since });
+    try {
+      for await (const event of follow({ ...feed, since })) {
+        loading.take(event);
+        yield event;
+      }
+    } catch (error) {
+      loading.end(error);
+      throw error;
+    }
   }
   const events = resume();
-  const end = events.return.bind(events);
+  const [end, fail] = [events.return.bind(events), events.throw.bind(events)];
+  const close = (): void => {
+    fetching.abort();
+    loading.end();
+  };
   // A generator that has not begun would not run a `finally` block.
-  events.return = (value) => end(value).finally(() => fetching.abort());
-  return Object.assign(events, { ready });
+  events.return = (value) => end(value).finally(close);
+  events.throw = (error) => fail(error).finally(close);
+  return Object.assign(events, { ready, loaded: loading.loaded });
 }
 
 /** Undefined if the feed is aborted. */
