@@ -11,7 +11,7 @@ beforeAll(async () => {
   cluster = await RealCluster.create({ nodes: 3 });
   await cluster.start();
   client = new QuorateClient([cluster.url('n1')]);
-  for (const name of ['stock', 'inventory', 'seats', 'holds', 'numbers', 'limits', 'players'])
+  for (const name of ['stock', 'inventory', 'seats', 'holds', 'numbers', 'limits', 'players', 'accounts', 'emails'])
     await client.bucket(name).configure({ conflict: 'linearizable' });
 });
 afterAll(() => cluster.remove());
@@ -139,8 +139,8 @@ describe('a POST with a prefix', () => {
   });
 });
 
-/** The functions of a recipe, for a program that ends when it has sent so many requests. */
-function recipe(name: string, requests = Infinity) {
+/** The functions of a recipe, for a program that ends after so many requests, or pauses there for `meanwhile`. */
+function recipe(name: string, requests = Infinity, meanwhile?: () => Promise<unknown>) {
   const page = readFileSync(new URL('../../../docs/modelling.md', import.meta.url), 'utf8');
   const code = page.split(`// ${name}.mjs\n`)[1]?.split('```')[0] ?? '';
   const names = Array.from(
@@ -152,7 +152,7 @@ function recipe(name: string, requests = Infinity) {
     'UNCHANGED',
     `${code.replace(/^import .*|^export /gm, '')}; return { ${names} }`,
   );
-  return build(new CrashingClient(requests), UNCHANGED);
+  return build(meanwhile ? new PausingClient(requests, meanwhile) : new CrashingClient(requests), UNCHANGED);
 }
 
 class CrashingClient extends QuorateClient {
@@ -163,6 +163,19 @@ class CrashingClient extends QuorateClient {
     this.calls.send = async (...call) => {
       const response = left > 0 ? await send(...call) : undefined;
       if (--left <= 0 || response === undefined) throw new Error('crash');
+      return response;
+    };
+  }
+}
+
+class PausingClient extends QuorateClient {
+  constructor(requests: number, meanwhile: () => Promise<unknown>) {
+    super([cluster.url('n3')]);
+    const send = this.calls.send.bind(this.calls);
+    let left = requests;
+    this.calls.send = async (...call) => {
+      const response = await send(...call);
+      if (--left === 0) await meanwhile();
       return response;
     };
   }
@@ -212,6 +225,14 @@ describe('after a crash', () => {
     expect([await nextNumber('invoices', 'a'), ...others.sort()]).toEqual([1, 2, 3, 4]);
   });
 
+  it('a retry with another count is refused, and the first attempt has counted', async () => {
+    await client.counter('inventory', 'plum').increment(9);
+    await expect(recipe('stock', 2).order('plums', 'plum', 2)).rejects.toThrow('crash');
+    const refusal = { code: 'idempotency-mismatch', outcome: 'not_applied' };
+    await expect(recipe('stock').order('plums', 'plum', 3)).rejects.toMatchObject(refusal);
+    expect(await client.counter('inventory', 'plum').get()).toBe(7);
+  });
+
   it.each([1, 2, 3])('at request %i, a repeated order takes its stock once', async (at) => {
     const item = `apple-${at}`;
     await client.counter('inventory', item).increment(3);
@@ -241,5 +262,73 @@ describe('after a crash', () => {
     await expect(recipe('users', at).save({ id: `ada-${at}`, city: `new/${at}` })).rejects.toThrow('crash');
     const found = [...(await livingIn(`old/${at}`)), ...(await livingIn(`new/${at}`))];
     expect(found).toEqual([{ id: `ada-${at}`, city: `${current}/${at}` }]);
+  });
+});
+
+describe('a unique value that can change', () => {
+  /** The requests of a change that must first remove an abandoned claim, and releases an old address. */
+  const REQUESTS = 10;
+  const points = Array.from({ length: REQUESTS }, (_, i) => i + 1);
+
+  /** Ada has an old address, and Eve has crashed just after she claimed the wanted one. */
+  async function scene(name: string) {
+    const [ada, bob, eve, old, wanted] = ['ada', 'bob', 'eve', 'old', 'wanted'].map((one) => `${name}/${one}`);
+    const ids = [ada, bob, eve].map(String);
+    await Promise.all(ids.map((id) => client.put('accounts', id, { json: {} })));
+    await recipe('emails').setEmail(ada, old);
+    await expect(recipe('emails', 3).setEmail(eve, wanted)).rejects.toThrow('crash');
+    const held = async () =>
+      (await Promise.all(ids.map((id) => jsonAt('accounts', id)))).map((one) => Object(one).email);
+    /** Exactly the addresses that accounts have are claimed, so none is held twice. */
+    const expectSwept = async () => {
+      await recipe('emails').sweep();
+      const { keys } = await client.list('emails', { prefix: `${name}/` });
+      expect(keys).toEqual((await held()).filter(Boolean).sort());
+      await Promise.all(ids.map((id) => client.delete('accounts', id)));
+      await recipe('emails').sweep();
+      expect((await client.list('emails')).keys).toEqual([]);
+    };
+    return { ada, bob, eve, old, wanted, held, expectSwept };
+  }
+
+  it('takes no more requests than are tried here', async () => {
+    const { ada, wanted, expectSwept } = await scene('whole');
+    expect(await recipe('emails', REQUESTS + 1).setEmail(ada, wanted)).toBe(true);
+    await expectSwept();
+  });
+
+  it.each(points)('blocks no address after a crash at request %i', async (at) => {
+    const { ada, bob, eve, old, wanted, held, expectSwept } = await scene(`crash-${at}`);
+    await expect(recipe('emails', at).setEmail(ada, wanted)).rejects.toThrow('crash');
+    const hasChanged = (await held())[0] === wanted;
+    const { setEmail } = recipe('emails');
+    expect([await setEmail(bob, wanted), await setEmail(eve, old)]).toEqual([!hasChanged, hasChanged]);
+    expect(await held()).toEqual(hasChanged ? [wanted, undefined, old] : [old, wanted, undefined]);
+    await expectSwept();
+  });
+
+  it.each(points)('leaves no claim that a sweep would miss after a crash at request %i', async (at) => {
+    const { ada, wanted, expectSwept } = await scene(`swept-${at}`);
+    await expect(recipe('emails', at).setEmail(ada, wanted)).rejects.toThrow('crash');
+    await expectSwept();
+  });
+
+  it.each(points)('goes to one account if a rival comes during a pause at request %i', async (at) => {
+    const { ada, bob, wanted, held, expectSwept } = await scene(`pause-${at}`);
+    let hasBobWon = false;
+    const rival = async () => {
+      hasBobWon = await recipe('emails').setEmail(bob, wanted);
+    };
+    const hasAdaWon = await recipe('emails', at, rival).setEmail(ada, wanted);
+    expect((await held()).map((email) => email === wanted)).toEqual([hasAdaWon, hasBobWon, false]);
+    expect(hasAdaWon).toBe(!hasBobWon);
+    await expectSwept();
+  });
+
+  it('goes to one of several concurrent accounts', async () => {
+    const { ada, bob, eve, wanted, expectSwept } = await scene('race');
+    const won = await Promise.all([ada, bob, eve].map((id) => recipe('emails').setEmail(id, wanted)));
+    expect(won.filter(Boolean)).toHaveLength(1);
+    await expectSwept();
   });
 });
