@@ -1,5 +1,4 @@
 /** Pages to look things up in, made of what the source says. `npm run reference` writes them anew. */
-import { posix } from 'node:path';
 import type { Command } from 'commander';
 import { Registry } from 'prom-client';
 import { expect, it } from 'vitest';
@@ -8,6 +7,7 @@ import { HttpMetrics } from '../src/http/http-metrics.ts';
 import { registerNodeMetrics } from '../src/node/node-metrics.ts';
 import { RedisMetrics } from '../src/redis/metrics.ts';
 import { InProcessCluster } from './support/in-process-cluster.ts';
+import { declare, sectionsOf } from './tidy/declarations.ts';
 import { projectFile } from './tidy/project-files.ts';
 
 it('docs/reference/metrics.md has every metric with its help text', async () => {
@@ -64,7 +64,8 @@ it('docs/reference/commands.md has every command with its options', async () => 
   ]);
 });
 
-it('docs/reference/client.md and operators.md have every type that programs get', async () => {
+/** The blocks of both pages. The tests check these, since `-u` writes the files only afterwards. */
+function clientPages() {
   const exports = projectFile('dist/src/quorate.d.ts').text.matchAll(
     /export (?:type )?\{([^}]*)\} from '\.\/(.+)\.ts';/g,
   );
@@ -84,18 +85,67 @@ it('docs/reference/client.md and operators.md have every type that programs get'
   // No method of the client returns these: `quorate api` prints them.
   declare('HintsView', 'dist/src/admin/api.d.ts', found);
   declare('SyncView', 'dist/src/admin/sync-view.d.ts', found);
-  const block = (declarations: readonly string[]): string => `\`\`\`ts\n${declarations.join('\n\n')}\n\`\`\``;
-  await isPage('client', [
+  const ofPrograms = [
     '# The client for Node',
     'The exports of the package `quorate`: methods, options and results, as TypeScript declares them. [Clients](../clients.md#node) has examples. `ClusterAdmin` is in the [reference for operators](operators.md).',
-    block(ofClient),
-  ]);
-  await isPage('operators', [
+    ...sectionsOf(ofClient),
+  ];
+  const operators = [
     '# The client for operators',
     "The [client](client.md)'s methods that manage a cluster. The [HTTP interface](../http-operators.md) returns the same views as JSON.",
-    block([...found.values()].slice(ofClient.length)),
-  ]);
+    ...sectionsOf([...found.values()].slice(ofClient.length)),
+  ];
+  return { client: ofPrograms, operators };
+}
+
+const PAGES = clientPages();
+type Page = keyof typeof PAGES;
+
+it.each<Page>(['client', 'operators'])('docs/reference/%s.md has the types that programs get', (page) =>
+  isPage(page, PAGES[page]),
+);
+
+/** TypeScript's and Node's own types that have no value of the same name. */
+const BUILT_IN =
+  `ArrayBufferLike ArrayBufferView AsyncGenerator Awaited ErrorOptions Exclude Extract Iterable NoInfer Omit
+  Partial Pick Readonly ReadonlyMap ReadonlySet Record Required ReturnType`.split(/\s+/);
+
+it.each<[Page, readonly string[]]>([
+  ['client', ['ClusterAdmin']],
+  ['operators', declaredIn(codeOf('client'))],
+])('docs/reference/%s.md declares every type that it uses', (page, elsewhere) => {
+  const text = codeOf(page);
+  const parameters = text.matchAll(
+    /(?:infer |\[|\b(?:[a-z]\w*|(?:type|class|interface) \w+)<)([A-Z]\w*)(?= extends| in| =|[>)\]])/g,
+  );
+  const known = [...BUILT_IN, ...elsewhere, ...declaredIn(text), ...Array.from(parameters, ([, name]) => name)];
+  const used = new Set(text.match(/\b[A-Z]\w+/g));
+  expect(used.size).toBeGreaterThan(20);
+  expect([...used].filter((name) => !known.includes(name) && !(name in globalThis))).toEqual([]);
 });
+
+it.each<[Page, string, string]>([
+  ['client', 'QuorateClient', 'quorate-client'],
+  ['client', 'Bucket', 'bucket'],
+  ['client', 'Collection', 'collection'],
+  ['operators', 'ClusterAdmin', 'cluster-admin'],
+])('docs/reference/%s.md has a heading for each method of %s', (page, owner, file) => {
+  const source = projectFile(`src/client/${file}.ts`).text.split(`class ${owner} `)[1]?.split('\n}\n')[0] ?? '';
+  const methods = Array.from(source.matchAll(/^ {2}(?:async )?\*?(?!constructor)(\w+)[<(]/gm), ([, name]) => name);
+  const headings = PAGES[page].join('\n').matchAll(new RegExp(`^### ${owner}\\.(\\w+)$`, 'gm'));
+  expect(methods).not.toEqual([]);
+  expect(Array.from(headings, ([, name]) => name)).toEqual([...new Set(methods)]);
+});
+
+/** The code of a page, without comments and strings. */
+function codeOf(page: Page): string {
+  const blocks = PAGES[page].filter((block) => block.startsWith('```'));
+  return blocks.join('\n').replace(/\/\*[\s\S]*?\*\/|'.*?'|".*?"/g, '');
+}
+
+function declaredIn(text: string): readonly string[] {
+  return Array.from(text.matchAll(/^(?:abstract )?(?:class|interface|type|const) (\w+)/gm), ([, name = '']) => name);
+}
 
 /** Compares the page with these blocks, or with `-u` writes it. */
 async function isPage(name: string, [title = '', ...blocks]: readonly string[]): Promise<void> {
@@ -125,36 +175,4 @@ function optionsOf(command: Command | undefined): readonly (readonly [string, st
     const fallback = defaultValue === undefined ? '' : `. Default: ${defaultValueDescription ?? String(defaultValue)}`;
     return [code(flags), `${description}${choices}${fallback}`] as const;
   });
-}
-
-/** Adds the declaration of this name, and of those that it mentions. `file` declares or imports it. */
-function declare(name: string, file: string, found: Map<string, string>): void {
-  const lines = projectFile(file).text.split('\n');
-  const at = lines.findIndex((line) =>
-    new RegExp(`^export (declare )?(interface|(abstract )?class|type|function) ${name}\\b`).test(line),
-  );
-  if (at < 0) {
-    const source = lines.map((line) => new RegExp(`^import .*\\b${name}\\b.* from '(.+)\\.ts'`).exec(line)?.[1]);
-    const from = source.find((one) => one !== undefined);
-    if (from !== undefined) declare(name, posix.join(posix.dirname(file), `${from}.d.ts`), found);
-    return;
-  }
-  if (found.has(name)) return;
-  // A closing brace ends a class or an interface, but only one variant of a union.
-  const lastLine = /^export (declare )?(type|function) /.test(lines[at] ?? '') ? /^ ?[^\s*/].*;$/ : /^\}$/;
-  const end = lines.findIndex((line, i) => i >= at && lastLine.test(line));
-  const begin = lines[at - 1]?.endsWith('*/') ? lines.findLastIndex((line, i) => i < at && line.startsWith('/**')) : at;
-  const text = readable(lines.slice(begin, end + 1).join('\n'));
-  found.set(name, text);
-  for (const [mentioned] of text.matchAll(/\b[A-Z]\w+/g)) declare(mentioned, file, found);
-}
-
-/** Without what programs do not call, and without the words that matter to the compiler alone. */
-function readable(declaration: string): string {
-  return declaration
-    .replace(/(?:^ +\/\*\*(?:(?!\*\/)[\s\S])*\*\/\n)?^ +(?:private |protected |constructor\((?!urls)).*\n/gm, '')
-    .replace(/^(?: {4})+/gm, (indentation) => ' '.repeat(indentation.length / 2))
-    .replace(/^export (?:declare )?/m, '')
-    .replace(/\breadonly /g, '')
-    .replace(/(\?: .*) \| undefined;$/gm, '$1;');
 }
