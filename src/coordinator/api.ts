@@ -224,6 +224,8 @@ export interface WriteResult {
   readonly updated?: Pick<Updated, 'shortReply'> & { readonly reply: Uint8Array | undefined };
   /** With `returnValue`: what the coordinating replica holds after the write. */
   readonly siblings?: readonly SiblingView[];
+  /** With `returnValue`: a patch was applied, but no node has sent the value that it made. */
+  readonly isValueLost?: true;
   /** Set with `explain`. Errors have it in their details. */
   readonly explanation?: WriteExplanation;
 }

@@ -4,7 +4,7 @@ import { immutableJSONPatch } from 'immutable-json-patch';
 import { describe, expect, it } from 'vitest';
 import { applyPatch } from './apply-patch.ts';
 import { spanOf } from './json-nodes.ts';
-import { type PatchFormat, readPatch } from './patch.ts';
+import { PATCH_BYTES_MAX, type PatchFormat, readPatch, uncheckedPatch } from './patch.ts';
 
 const require = createRequire(import.meta.url);
 
@@ -54,6 +54,20 @@ it.each([
 ])('merges the example of RFC 7396, appendix A: %s with %s', (value, patch, expected) => {
   expect(patched(value, patch, 'merge')).toBe(expected);
 });
+
+it.each([
+  ['[{"op":"remove","path":"/a"}]', /^invalid .*list of operations.*json-patch/],
+  [' [{"path":1,"\\u006fp":null}, {"op":"x","path":""}]', /^invalid .*list of operations/],
+  [JSON.stringify(' {"a":2}'), /^invalid .*encoded twice/],
+  ['\uFEFF{"a":2}', /^invalid .*BOM/],
+])('refuses %s as a merge patch', (patch, error) => {
+  expect(patched('{"a":1}', patch, 'merge')).toMatch(error);
+});
+
+it.each(['[]', '[{"op":"add"}]', '[{"op":"add","path":""},1]', '"{a}"', '"[1]"', '"null"', '{"op":"add","path":""}'])(
+  'takes %s as a merge patch, although it resembles a mistake',
+  (patch) => expect(patched('{}', patch, 'merge')).toBe(patch),
+);
 
 describe('the text that a patch does not change', () => {
   const VALUE = '{"2":1e400,"price":19.90,"\\u0061":{ "id": 12345678901234567890 },"1":[-0]}';
@@ -123,6 +137,16 @@ it('limits operations, levels, copies and tests', () => {
   );
   const costly = `{${Array(13_000).fill('"":0')}}`;
   expect(patched(costly, operations(...Array(100).fill({ ...test, value: { '': 0 } })))).toMatch(/^failed #2: .* over/);
+});
+
+it('fails an unchecked patch that is invalid, and applies one that an earlier release has accepted', () => {
+  const applied = (format: PatchFormat, text: string) => applyPatch(uncheckedPatch(format, text), spanOf('{}'));
+  expect(applied('patch', '[{"op":"add"}]')).toMatchObject({ reason: expect.stringContaining('0.path') });
+  expect(applied('merge', '"{}"')).toBe('"{}"');
+});
+
+it.each(['"copy"', '"c\\u006Fpy"'])('expects the most growth of the operation %s', (op) => {
+  expect(uncheckedPatch('patch', `[{"op":${op},"from":"","path":"/a"}]`).growth).toBe(PATCH_BYTES_MAX);
 });
 
 it('can be applied again: the values in a patch are not changed by its later operations', () => {

@@ -2,7 +2,7 @@
 
 import { isEqual } from './json-equality.ts';
 import { type Container, integerIn, type JsonNode, Span, setMember, spanOf, split, textOf } from './json-nodes.ts';
-import { isPrefix, type Patch, type PatchOperation, type Path, parsedPatch, READ_BYTES_MAX } from './patch.ts';
+import { isPrefix, type Patch, type PatchOperation, type Path, parsePatch, READ_BYTES_MAX } from './patch.ts';
 
 /** Why an operation cannot be applied to this value. The reason quotes nothing of the value, so it is short. */
 export interface FailedOperation {
@@ -10,9 +10,18 @@ export interface FailedOperation {
   readonly reason: string;
 }
 
+/** Only a patch that another node has sent can be one. */
+class InvalidPatch extends Error {}
+
 /** Returns the new text. Neither argument is changed, and nothing is thrown. */
 export function applyPatch(patch: Patch, value: Span): string | FailedOperation {
-  const parsed = parsedPatch(patch);
+  let parsed: Span | PatchOperation[];
+  try {
+    parsed = parsePatch(patch.format, patch.text, (field, reason) => new InvalidPatch(`${field} ${reason}`.trim()));
+  } catch (error) {
+    if (!(error instanceof InvalidPatch)) throw error;
+    return { operation: 0, reason: `the patch is invalid: ${error.message}` };
+  }
   if (parsed instanceof Span) return textOf(merged(value, parsed));
   const document = new PatchedDocument(value);
   for (const [operation, one] of parsed.entries()) {

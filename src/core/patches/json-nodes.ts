@@ -95,6 +95,10 @@ export function parseSpan(text: string): Span | undefined {
   return spanOf(text);
 }
 
+/** What an error says of text that is no JSON. Editors do not show a byte order mark, so it is named. */
+export const expectedJson = (text: string): string =>
+  `expected valid JSON in UTF-8${text.startsWith('\uFEFF') ? ', without the byte order mark (BOM) at its start' : ''}`;
+
 /** A container is returned as it is, and the span of one as a new container. Undefined for all other values. */
 export function split(node: JsonNode): Container | undefined {
   if (!(node instanceof Span)) return node;

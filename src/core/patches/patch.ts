@@ -1,6 +1,6 @@
 /** Reads and checks a JSON Merge Patch (RFC 7396) or a JSON Patch (RFC 6902), before anything is sent or changed. */
 
-import { integerIn, type JsonNode, type Member, parseSpan, type Span, split, stringIn } from './json-nodes.ts';
+import { expectedJson, integerIn, type JsonNode, type Member, parseSpan, type Span, split, stringIn } from './json-nodes.ts';
 
 /** The size limit of a patch, and of the value that it changes (rule bounded-patches). */
 export const PATCH_BYTES_MAX = 64 * 1024;
@@ -14,7 +14,7 @@ export const LEVELS_MAX = 32;
 export const PATCH_FORMATS = ['merge', 'patch'] as const;
 export type PatchFormat = (typeof PATCH_FORMATS)[number];
 
-/** A valid change of parts of a JSON value. It waits as text, since its parsed form can take ten times the memory. */
+/** A change of parts of a JSON value. It waits as text, since its parsed form can take ten times the memory. */
 export interface Patch {
   readonly kind: 'patch';
   readonly format: PatchFormat;
@@ -38,18 +38,41 @@ type Invalid = (field: string, reason: string) => Error;
 
 /** The caller limits the size of the text. Errors: those that `invalid` makes. */
 export function readPatch(format: PatchFormat, text: string, invalid: Invalid): Patch {
-  const parsed = parse(format, text, invalid);
-  const copies = Array.isArray(parsed) && parsed.some(({ op }) => op === 'copy');
-  return { kind: 'patch', format, text, growth: copies ? PATCH_BYTES_MAX : text.length };
+  const parsed = parsePatch(format, text, invalid);
+  const mistake = Array.isArray(parsed) ? undefined : mistakeIn(parsed);
+  if (mistake !== undefined) throw invalid('', mistake);
+  return uncheckedPatch(format, text);
 }
 
-/** The document of a merge patch, or the operations. */
-export const parsedPatch = ({ format, text }: Patch): Span | PatchOperation[] =>
-  parse(format, text, (field, reason) => new Error(`a patch has become invalid: ${field} ${reason}`));
+/** The string `"copy"`, however it is escaped. */
+const COPY = /"(?:c|\\u0063)(?:o|\\u006[fF])(?:p|\\u0070)(?:y|\\u0079)"/;
 
-function parse(format: PatchFormat, text: string, invalid: Invalid): Span | PatchOperation[] {
+/** For a patch that another node has read. It is parsed only when it is applied, which keeps to the tick budget. */
+export function uncheckedPatch(format: PatchFormat, text: string): Patch {
+  const mayCopy = format === 'patch' && COPY.test(text);
+  return { kind: 'patch', format, text, growth: mayCopy ? PATCH_BYTES_MAX : text.length };
+}
+
+/** By RFC 7396, these two merge patches would replace the whole value, which hardly any sender means. */
+function mistakeIn(document: Span): string | undefined {
+  if (document.type === 'object') return undefined;
+  const items = split(document);
+  if (Array.isArray(items) && items.length > 0 && items.every(resemblesOperation))
+    return 'expected the fields to set, not a list of operations: send those as application/json-patch+json, or in a batch with the op patch';
+  if (parseSpan(stringIn(document) ?? '')?.type === 'object')
+    return 'expected the fields to set, not a string: the object was encoded twice, so encode it once';
+  return undefined;
+}
+
+function resemblesOperation(item: JsonNode): boolean {
+  const fields = split(item);
+  return fields instanceof Map && fields.has('op') && fields.has('path');
+}
+
+/** Returns the document of a merge patch, or the operations. Errors: those that `invalid` makes. */
+export function parsePatch(format: PatchFormat, text: string, invalid: Invalid): Span | PatchOperation[] {
   const document = parseSpan(text);
-  if (document === undefined) throw invalid('', 'expected valid JSON');
+  if (document === undefined) throw invalid('', expectedJson(text));
   if (document.source.depth > LEVELS_MAX) throw invalid('', `expected at most ${LEVELS_MAX} levels`);
   if (format === 'merge') return document;
   const items = split(document);

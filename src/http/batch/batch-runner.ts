@@ -271,6 +271,7 @@ function itemResponse(outcome: ItemOutcome, valueFields: (value: Uint8Array) => 
   if (first === undefined && outcome.kind === 'read')
     return { status: 404, ...context, error: explain === undefined ? NOT_FOUND : { ...NOT_FOUND, explain } };
   if (explain !== undefined) return { status: 200, ...context, explain };
+  if (outcome.kind === 'written' && outcome.result.isValueLost) return { status: 204, ...context, valueLost: true };
   if (first === undefined) return { status: 204, ...context };
   if (siblings.length === 1) return { status: 200, ...context, ...versionFields(first, valueFields) };
   return { status: 300, ...context, siblings: siblings.map((sibling) => siblingFields(sibling, valueFields)) };

@@ -64,6 +64,7 @@ export function respondToWrite(http: HttpContext, ctx: RequestContext, result: W
   addQuorumHeaders(headers, result.context, `w=${reportedQuorum(quorum)}; durable=${result.durable}`, quorum);
   if (location !== undefined) headers.push('Location', location);
   if (result.written !== undefined && siblings.length === 0) headers.push(...fencingHeaders(http, result.written));
+  if (result.isValueLost) headers.push('Quorate-Value-Lost', 'true');
   if (result.explanation !== undefined) {
     sendJson(ctx, headers, result.explanation);
   } else if (siblings.length > 0) {

@@ -27,8 +27,9 @@ describe('PATCH', () => {
     expect((await http.request('PATCH', PATH, [header])).json()).toMatchObject({ field });
   });
 
-  test('has no body', async () => {
-    expect((await http.request('PATCH', PATH, [], '{"name":"ann"}')).status).toBe(400);
+  test('has no body but a patch, and names the types of those', async () => {
+    const { status, headers } = await http.request('PATCH', PATH, [], '{"name":"ann"}');
+    expect([status, headers['accept-patch']]).toEqual([415, 'application/merge-patch+json, application/json-patch+json']);
   });
 });
 

@@ -1,6 +1,7 @@
 /** `PATCH` of a key: with a body it changes parts of a JSON value, and without one only the expiry. */
 
 import { isUtf8 } from 'node:buffer';
+import { StoreError } from '../../contracts/errors.ts';
 import { TOUCH } from '../../core/key-change.ts';
 import { PATCH_BYTES_MAX, PATCH_FORMATS, type PatchFormat, readPatch } from '../../core/patches/patch.ts';
 import { PATCH_TYPES } from '../../encoding/patch-types.ts';
@@ -27,10 +28,11 @@ export async function servePatch(http: HttpContext, ctx: RequestContext): Promis
     : patch(http, ctx, address, format, body);
 }
 
-/** Errors: `bad-body`, if there is one. */
+/** Errors: `unsupported-media-type`, if there is one. */
 function emptyBody(http: HttpContext, ctx: RequestContext): Promise<Buffer> {
-  const reason = `expected none, or the Content-Type ${Object.values(PATCH_TYPES).join(' or ')}`;
-  return collectBody(http, ctx, 0, { higherLimit: () => Promise.reject(badBody('', reason)) });
+  const detail = `the body: expected none, or the Content-Type ${Object.values(PATCH_TYPES).join(' or ')}`;
+  const refuse = () => Promise.reject(new StoreError('unsupported-media-type', detail, { field: 'Content-Type' }));
+  return collectBody(http, ctx, 0, { higherLimit: refuse });
 }
 
 async function patch(

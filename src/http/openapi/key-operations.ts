@@ -82,6 +82,18 @@ const conditionFailed: OperationResponse = {
   headers: { ...FENCING_HEADERS, ...EPOCH_HEADERS },
   content: { [PROBLEM_TYPE]: PROBLEM },
 };
+const patched: OperationResponse = {
+  ...written,
+  headers: {
+    ...written.headers,
+    'Quorate-Value-Lost': z.literal('true').describe('With `returnvalue`: the patch was applied, but its value is lost.'),
+  },
+};
+const noPatch: OperationResponse = {
+  description: 'The body has the content type of no patch, or a `Content-Encoding`.',
+  headers: { 'Accept-Patch': z.string().describe('The content types of patches.') },
+  content: { [PROBLEM_TYPE]: PROBLEM },
+};
 const explained: OperationResponse = {
   ...written,
   description: 'With `explain=true`.',
@@ -135,7 +147,7 @@ const KEYS: readonly Operation[] = [
     headers: { 'If-Match': CONDITION_HEADERS['If-Match'], ...RETRY_HEADERS },
     body: { [PATCH_TYPES.patch]: JSON_PATCH, [PATCH_TYPES.merge]: z.unknown() },
     isBodyOptional: true,
-    responses: { 204: written, 200: returned, 412: conditionFailed },
+    responses: { 204: patched, 200: returned, 412: conditionFailed, 415: noPatch },
   },
   {
     ...ofKey,

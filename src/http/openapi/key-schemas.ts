@@ -222,6 +222,7 @@ export const ITEM_RESULT = z
     context: context.optional(),
     etag: text.optional(),
     fence: z.int().optional(),
+    valueLost: z.literal(true).optional().describe('With `returnvalue`: the patch was applied, but its value is lost.'),
     ...version.partial().shape,
     siblings: siblings.optional(),
     explain: EXPLANATION.optional(),

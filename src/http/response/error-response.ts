@@ -2,6 +2,7 @@ import type { Context } from 'hono';
 import { StoreError } from '../../contracts/errors.ts';
 import { InvariantViolation } from '../../core/invariant.ts';
 import { jsonValue } from '../../encoding/json-value.ts';
+import { PATCH_TYPES } from '../../encoding/patch-types.ts';
 import { PreconditionFailed } from '../../features/linearizable/requests/precondition-failed.ts';
 import { fencingHeaders } from '../data/kv-response.ts';
 import { type Environment, RESPONSE_ALREADY_SENT } from '../environment.ts';
@@ -65,6 +66,8 @@ function respondWithError(http: HttpContext, ctx: RequestContext, error: StoreEr
   try {
     if (sendErrorEvent(ctx, error, headers)) return;
     if (ctx.allow !== undefined) headers.push('Allow', ctx.allow);
+    if (error.code === 'unsupported-media-type' && ctx.method === 'PATCH')
+      headers.push('Accept-Patch', Object.values(PATCH_TYPES).join(', '));
     if (error instanceof PreconditionFailed && error.current !== undefined)
       headers.push(...fencingHeaders(http, error.current));
     sendProblem(ctx, withCurrent(http, ctx, error), headers);

@@ -47,7 +47,10 @@ describe('over HTTP', () => {
     ['players/poor', PATCH, JSON.stringify([PAY]), { status: 409, code: 'patch-failed', operation: 0 }],
     ['players/nobody', MERGE, '{}', { status: 404, code: 'not-found', outcome: 'not_applied' }],
     ['plain/poor', MERGE, '{}', { status: 409, code: 'conditional-unsupported' }],
-    ['players/poor', 'application/json', '{}', { status: 400, detail: expect.stringContaining(MERGE) }],
+    ['players/poor', 'application/json', '{}', { status: 415, detail: expect.stringContaining(MERGE) }],
+    ['players/poor', MERGE, JSON.stringify([PAY]), { status: 400, detail: expect.stringContaining(PATCH) }],
+    ['players/poor', MERGE, JSON.stringify('{"gold":1}'), { status: 400, detail: expect.stringContaining('twice') }],
+    ['players/poor', PATCH, '\uFEFF[]', { status: 400, detail: expect.stringContaining('BOM') }],
     ['players/poor', PATCH, '[{"op":"add","path":"gold","value":1}]', { code: 'bad-body', field: '0.path' }],
     ['players/poor', MERGE, '{"gold":', { code: 'bad-body' }],
     ['players/poor', MERGE, Buffer.from([34, 0xff, 34]), { code: 'bad-body' }],
@@ -69,6 +72,31 @@ describe('over HTTP', () => {
       expect(await textAt('exact')).toBe(item.patch);
     },
   );
+
+  it('a stream refuses a list as a merge patch, and serves the large patches around it', async () => {
+    await client.put('players', 'streamed', '{}');
+    const large = JSON.stringify({ text: 'x'.repeat(40_000) });
+    const patches = [large, large, JSON.stringify([PAY]), large, '{"text":null,"last":1}'];
+    const body = patches.map((patch) => JSON.stringify({ op: 'merge', key: 'streamed', patch })).join('\n');
+    const request = { method: 'POST', headers: { 'content-type': 'application/x-ndjson' }, body };
+    const lines = await (await fetch(`${cluster.url('n3')}/v1/batch/players`, request)).text();
+    expect(lines.match(/(?<="status":)\d+/g)).toEqual(['204', '204', '400', '204', '204']);
+    expect(await textAt('streamed')).toBe('{"last":1}');
+  });
+
+  it('a late retry says that its value is lost, also in a batch', async () => {
+    await client.put('players', 'late', '{}');
+    const retry = (query: string) => send(`players/late${query}`, MERGE, '{"a":1}', { 'idempotency-key': 'a' });
+    const first = await retry('?returnvalue=true');
+    await client.merge('players', 'late', { a: 2 });
+    const responses = [first, await retry('?returnvalue=true'), await retry('')];
+    const seen = responses.map(({ status, headers }) => `${status} ${headers.get('quorate-value-lost')}`);
+    expect(seen).toEqual(['200 null', '204 true', '204 null']);
+    const body = JSON.stringify({ items: [{ op: 'merge', key: 'late', patch: '{"a":1}', idempotencyKey: 'a' }] });
+    const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body };
+    const batch = await fetch(`${cluster.url('n3')}/v1/batch/players?returnvalue=true`, request);
+    expect(await batch.json()).toMatchObject({ items: [{ status: 204, valueLost: true }] });
+  });
 });
 
 describe('the client', () => {

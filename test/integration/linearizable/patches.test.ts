@@ -53,6 +53,34 @@ it('concurrent purchases through all nodes spend exactly the gold, and each sees
     expect(shown[item - 1]).toEqual([player(69 - at, ...items.slice(0, at + 1))]);
 });
 
+it.each([
+  ['a hedge finds it applied, or its ballot is preempted', 150, undefined],
+  ['its proposer has missed more writes than it can look up', 900, undefined],
+  ['a node has the previous release', 150, 'n5'],
+])('each patch returns its own value, although %s', async (_, pauseMs, older) => {
+  const { cluster, write, stranger } = await start(older);
+  await write(put('k', player(0)));
+  const { api } = cluster.node(stranger);
+  const shown: string[] = [];
+  let isDrawing = true;
+  const drawing = upTo(8).map(async () => {
+    while (isDrawing) {
+      const result = await api.keys.write(patch([{ ...PAY, value: 1 }], { timeoutMs: 5000 }));
+      shown.push(valuesOf({ siblings: [], ...result }).join());
+    }
+  });
+  for (const owner of api.ringOf('b', 'k').owners) {
+    await cluster.pass(20);
+    cluster.pause(owner);
+    await cluster.pass(pauseMs);
+    cluster.resume(owner);
+  }
+  isDrawing = false;
+  await cluster.settle(Promise.all(drawing));
+  expect(shown.filter((value) => value === '')).toEqual([]);
+  expect(new Set(shown)).toEqual(new Set(upTo(shown.length).map((gold) => player(gold))));
+});
+
 it('changes nothing if a later operation fails, and remembers no refusal', async () => {
   const { write, failure, values } = await start();
   const guarded = patch([PAY, { op: 'test', path: '/items/0', value: 1 }], { idempotencyKey: 'guarded' });
@@ -75,6 +103,12 @@ it('keeps the content type, metadata and expiry, unless it has a ttl', async () 
   await write(patch({ a: 1 }, { ttlMs: 1000 }));
   await cluster.pass(1100);
   expect((await failure(patch({ a: 2 }))).code).toBe('not-found');
+});
+
+it('names the byte order mark of a value', async () => {
+  const { write, failure } = await start();
+  await write(put('k', '\uFEFF{}'));
+  expect(await failure(patch({ a: 1 }))).toMatchObject({ code: 'wrong-type', message: expect.stringContaining('BOM') });
 });
 
 it.each([
@@ -108,9 +142,9 @@ it('a retry has its first ETag and fence, and its value only while that is curre
   const first = await write(buy(1));
   expect(await write(buy(1))).toMatchObject({ written: first.written, siblings: first.siblings });
   await write(remove('k'));
-  const { written, siblings } = await write(buy(1));
+  const { written, siblings, isValueLost } = await write(buy(1));
   expect([written?.dot, written?.fencingToken]).toEqual([first.written?.dot, first.written?.fencingToken]);
-  expect([siblings, await values()]).toEqual([undefined, []]);
+  expect([siblings, isValueLost, await values()]).toEqual([undefined, true, []]);
   expect((await failure(patch([PAY], { idempotencyKey: '1' }))).code).toBe('idempotency-mismatch');
 });
 

@@ -4,8 +4,8 @@ import { ByteReader, ByteWriter, bufferOf, DecodeError } from '../../../core/byt
 import { UNLIMITED } from '../../../core/cluster/bucket-properties.ts';
 import type { CurrentValue, Update, Updated } from '../../../core/key-change.ts';
 import { applyPatch } from '../../../core/patches/apply-patch.ts';
-import { parseSpan } from '../../../core/patches/json-nodes.ts';
-import { PATCH_BYTES_MAX, PATCH_FORMATS, type Patch, readPatch } from '../../../core/patches/patch.ts';
+import { expectedJson, parseSpan } from '../../../core/patches/json-nodes.ts';
+import { PATCH_BYTES_MAX, PATCH_FORMATS, type Patch, uncheckedPatch } from '../../../core/patches/patch.ts';
 import type { UpdateSettings } from './increment-update.ts';
 
 /** The first byte of the input. Touches, increments and Redis commands have 0 to 3. */
@@ -51,8 +51,7 @@ export class PatchUpdate implements Update {
     const [format, keepsTtl, text] = [PATCH_FORMATS[source.u8()], source.u8() === 1, source.string()];
     source.end();
     if (format === undefined) throw new DecodeError('a patch of an unknown format');
-    const patch = readPatch(format, text, (field, reason) => new DecodeError(`an invalid patch: ${field} ${reason}`));
-    return new PatchUpdate(settingsOf(), patch, keepsTtl);
+    return new PatchUpdate(settingsOf(), uncheckedPatch(format, text), keepsTtl);
   }
 
   apply(before: CurrentValue | undefined): Updated {
@@ -72,7 +71,7 @@ export class PatchUpdate implements Update {
     const text = bufferOf(value).toString();
     const json = Buffer.from(text).equals(value) ? parseSpan(text) : undefined;
     if (json === undefined)
-      return { code: 'wrong-type', reason: 'the key holds no JSON: expected valid JSON in UTF-8' };
+      return { code: 'wrong-type', reason: `the key holds no JSON: ${expectedJson(text)}` };
     const result = applyPatch(this.patch, json);
     if (typeof result !== 'string') return { code: 'patch-failed', ...result };
     const patched = Buffer.from(result);

@@ -215,8 +215,9 @@ export class Proposer<N> {
     const verdict = verdictOn(write, current, nowMs, receipt);
     const { change } = write;
     if (receipt !== undefined && verdict === 'repeated') {
-      const reply = change.kind === 'update' ? this.updates.replyOf(change, receipt.dot) : undefined;
-      return { verdict, current: current && withReceipt(current, receipt), reply };
+      const own = change.kind === 'update' ? this.updates.replyOf(change, receipt.dot) : undefined;
+      const version = own?.version === undefined ? current : { dot: own.dot, version: own.version };
+      return { verdict, current: version && withReceipt(version, receipt), reply: own?.reply };
     }
     if (change.kind === 'put' && isPaged(change) && hasLeaseEnded(sent, current, this.local.floor()))
       return { verdict: 'late', current };
@@ -303,9 +304,9 @@ export class Proposer<N> {
       }
       if (write === undefined || result.verdict !== 'change') return result;
       proposalBases[index] = { current };
-      const plain = isPlainWrite(write) ? write : this.updates.toPlainWrite(write, chain.current, chain.next, nowMs);
+      const plain = isPlainWrite(write) ? write : this.updates.toPlainWrite(write, chain.current, nowMs);
       const written = chain.write(plain, origin);
-      if (hasUpdates) this.updates.onWritten(written, plain);
+      if (hasUpdates) this.updates.onWritten(written, plain, write);
       return { ...result, current: written };
     });
     const isUnchanged = chain.length === 0;

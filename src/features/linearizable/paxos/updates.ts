@@ -11,6 +11,8 @@ import { isLive, type LinearizableWrite, type PlainWrite } from './linearizable-
 export interface ProposedReply {
   readonly dot: Dot;
   readonly reply: Uint8Array;
+  /** Of a patch: the version that it has made. Unlike a put's value or a sum, nothing else can tell that later. */
+  readonly version?: Uint8Array | undefined;
 }
 
 /** Keeps the pages that updates make in memory, until a proposal needs them. Later updates can read them already. */
@@ -42,8 +44,13 @@ export class Updates {
     this.drafts?.discard();
   }
 
-  onWritten(version: Sibling, { change }: PlainWrite): void {
-    this.changes.set(version, change);
+  /** `write` is what `request` was turned into. */
+  onWritten(written: Sibling, write: PlainWrite, { change: update }: LinearizableWrite): void {
+    this.changes.set(written, write.change);
+    if (update.kind !== 'update') return;
+    const reply = this.latest.get(update)?.updated.reply;
+    invariant(reply !== undefined, 'an update is computed before it is written');
+    this.applied.push({ update, dot: written.dot, reply, version: update.patch && written.version });
   }
 
   /** Errors: MissingPages. */
@@ -61,13 +68,12 @@ export class Updates {
     return updated;
   }
 
-  /** Turns the update into a put or delete with this dot. Its receipt keeps the short reply. */
-  toPlainWrite(write: LinearizableWrite, current: Sibling | undefined, dot: Dot, nowMs: number): PlainWrite {
+  /** Turns the update into a put or delete. Its receipt keeps the short reply. */
+  toPlainWrite(write: LinearizableWrite, current: Sibling | undefined, nowMs: number): PlainWrite {
     const { change: update } = write;
     invariant(update.kind === 'update', 'all other writes are carried out as they are');
-    const { change, lifeMs = write.ttlMs, shortReply, reply, sum } = this.of(update, current, nowMs, write.ttlMs);
+    const { change, lifeMs = write.ttlMs, shortReply, sum } = this.of(update, current, nowMs, write.ttlMs);
     invariant(change !== undefined, 'an update that changes nothing makes no version');
-    this.applied.push({ update, dot, reply });
     return { ...write, change, ttlMs: lifeMs === UNLIMITED ? undefined : lifeMs, tag: shortReply, sum };
   }
 
@@ -76,8 +82,8 @@ export class Updates {
   }
 
   /** Undefined if another coordinator has applied it. The last match counts: a withdrawn proposal's dot is reused. */
-  replyOf(update: Update, dot: Dot): Uint8Array | undefined {
-    return this.applied.findLast((one) => one.update === update && sameDot(one.dot, dot))?.reply;
+  replyOf(update: Update, dot: Dot): ProposedReply | undefined {
+    return this.applied.findLast((one) => one.update === update && sameDot(one.dot, dot));
   }
 }
 

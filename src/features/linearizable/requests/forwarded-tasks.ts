@@ -101,6 +101,10 @@ const FAILED = 1;
 const DONE_WITH_REPLY = 3;
 const ORIGIN_REJECTED = 4;
 const UNDECIDED_UPDATE = 5;
+/** Has the version that the patch has made, in place of a reply. */
+const UNDECIDED_PATCH = 6;
+/** The first protocol version that has it. */
+const FIRST_WITH_UNDECIDED_PATCH = 23;
 
 /** Always set: Paxos counts only flushed votes. */
 const IS_FLUSHED = 1;
@@ -223,8 +227,10 @@ function countIn(source: ByteReader): number {
 
 function writeProposerReply(out: ByteWriter, view: MembershipView, outcome: ProposerReply, withValue: boolean): void {
   if ('proposed' in outcome) {
-    writeDot(out.u8(UNDECIDED_UPDATE), outcome.proposed.dot);
-    out.raw(outcome.proposed.reply);
+    const { dot, reply, version } = outcome.proposed;
+    const hasVersion = version !== undefined && withValue && view.oldestProtocol >= FIRST_WITH_UNDECIDED_PATCH;
+    writeDot(out.u8(hasVersion ? UNDECIDED_PATCH : UNDECIDED_UPDATE), dot);
+    out.raw(hasVersion ? version : reply);
     return;
   }
   const cancelled = outcome.isCancelled === true ? IS_CANCELLED : 0;
@@ -253,6 +259,8 @@ function readProposerReply(source: ByteReader, view: MembershipView): ProposerRe
   const kind = source.u8();
   if (kind === FAILED) throw readForwardedError(source.rest());
   if (kind === UNDECIDED_UPDATE) return { proposed: { dot: readDot(source), reply: Uint8Array.from(source.rest()) } };
+  if (kind === UNDECIDED_PATCH)
+    return { proposed: { dot: readDot(source), reply: NO_CONTENT.value, version: Buffer.from(source.rest()) } };
   if (kind === ORIGIN_REJECTED)
     return { isCancelled: source.u8() === IS_CANCELLED, nextOrigin: source.varint() as Timestamp };
   const verdict = VERDICTS[source.u8()];

@@ -24,11 +24,11 @@ export const patchSettings = (deps: PatchDeps, key: ObjectKey): PatchSettings =>
 export const patchOf = (deps: PatchDeps, { bucket, key, ttlMs }: WriteRequest, patch: Patch): PatchUpdate =>
   new PatchUpdate(patchSettings(deps, objectKey(bucket, key)), patch, ttlMs === undefined);
 
-/** A retry gets no value if the key has changed since: it must not take that of a later write for its own. */
+/** `found` may be the value of a later write, which the client must not take for its own. */
 export function withPatchedValue(result: WriteResult, found: SiblingView | undefined): WriteResult {
   const { written } = result;
   const isOwn = found !== undefined && written !== undefined && sameDot(found.dot, written.dot);
-  return isOwn ? { ...result, written: found, siblings: [found] } : result;
+  return isOwn ? { ...result, written: found, siblings: [found] } : { ...result, isValueLost: true };
 }
 
 /** The error of a patch that has changed nothing. */

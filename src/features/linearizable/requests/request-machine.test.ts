@@ -38,7 +38,7 @@ class Play {
 
   constructor(options: Partial<RequestOptions> = {}) {
     const origin = 100 as Timestamp;
-    const defaults = { write: put('x'), origin, isRetry: false, needsAll: false, fastRead: undefined };
+    const defaults = { write: put('x'), origin, isRetry: false, withValue: true, needsAll: false, fastRead: undefined };
     this.machine = new RequestMachine({ ...defaults, proposers: () => OWNERS, ...options });
   }
 

@@ -18,9 +18,11 @@ import {
   type RequestEvent,
 } from '../../../coordinator/driver/machine.ts';
 import { sameDot } from '../../../core/causality/dot.ts';
+import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
 import type { NodeId } from '../../../core/ids.ts';
-import { type LinearizableWrite, receiptOf } from '../paxos/linearizable-write.ts';
+import { isAbsent } from '../../../core/reduction/linearizable.ts';
+import { type LinearizableWrite, receiptOf, writeDotOf } from '../paxos/linearizable-write.ts';
 import type { ProposedReply } from '../paxos/updates.ts';
 import type { FastReadMachine } from '../proposer/fast-read-machine.ts';
 import type { LinearizableOutcome, OriginRejection, ProposerReply } from '../proposer/key-queues.ts';
@@ -51,6 +53,8 @@ export interface RequestOptions {
   readonly origin: Timestamp | undefined;
   /** The client says that it has sent the write before. */
   readonly isRetry: boolean;
+  /** The client wants the value that the write leaves. */
+  readonly withValue: boolean;
   /**
    * All owners must agree, so there are no hedges: a second proposer would wait for the same slow owner, and hold up
    * all other requests for the key in its queue.
@@ -64,7 +68,7 @@ export interface RequestOptions {
 type State =
   | { readonly kind: 'reading'; readonly read: FastReadMachine }
   | { readonly kind: 'forwarding' }
-  /** The update was applied, but only the proposer that did so has its reply. */
+  /** The update was applied, but only the proposer that did so has its reply, or the value of a patch. */
   | { readonly kind: 'awaiting-reply'; readonly result: RequestResult }
   | { readonly kind: 'ended' };
 
@@ -177,8 +181,17 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
   /** Whether the reply of an applied update is lost: its receipt has the tag 0 if the reply does not fit in 32 bits. */
   private lacksReply({ verdict, reply, current }: LinearizableOutcome): boolean {
     const { write } = this.options;
-    if (verdict !== 'repeated' || reply !== undefined || write?.change.kind !== 'update') return false;
-    return (receiptOf(current, write)?.tag ?? 0) === 0;
+    if (verdict !== 'repeated' || write?.change.kind !== 'update') return false;
+    if (write.change.patch !== undefined) return this.lacksPatchedValue(write, current);
+    return reply === undefined && (receiptOf(current, write)?.tag ?? 0) === 0;
+  }
+
+  /** Whether a later write has replaced the value of the patch, which another of these attempts may have. */
+  private lacksPatchedValue(write: LinearizableWrite, current: Sibling | undefined): boolean {
+    const receipt = this.options.withValue ? receiptOf(current, write) : undefined;
+    // A write is later than its origin. So an earlier one is from an earlier request, and waiting would gain nothing.
+    if (current === undefined || receipt === undefined || receipt.timestamp <= (this.origin ?? 0)) return false;
+    return isAbsent(current) || !sameDot(writeDotOf(current), receipt.dot);
   }
 
   private withProposedReply(outcome: LinearizableOutcome): LinearizableOutcome {
@@ -186,7 +199,9 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     if (write === undefined || this.proposedReplies.length === 0) return outcome;
     const receipt = receiptOf(outcome.current, write);
     const proposed = receipt && this.proposedReplies.find(({ dot }) => sameDot(dot, receipt.dot));
-    return proposed === undefined ? outcome : { ...outcome, reply: proposed.reply };
+    if (proposed === undefined) return outcome;
+    const { dot, reply, version } = proposed;
+    return { ...outcome, reply, current: version === undefined ? outcome.current : { dot, version } };
   }
 
   private onOriginRejected({ nextOrigin, isCancelled }: OriginRejection): Effects {

@@ -249,6 +249,7 @@ function coordinate(
     write,
     origin: write === undefined ? undefined : deps.hlc.next(NO_TIMESTAMP),
     isRetry: ageMs > 0,
+    withValue,
     needsAll: level === 'all' || level === view.state.n,
     fastRead: write === undefined ? fastReadOf(deps, view, task) : undefined,
     proposers: () => proposers.inOrder(view, partition, write),
