@@ -82,6 +82,10 @@ export class KeyService implements KeyApi {
     }
   }
 
+  hasLargePatches(bucket: string): boolean {
+    return this.linearizable.largePatches.areUsualIn(bucket);
+  }
+
   isIndexed(bucket: string): boolean {
     return this.listing.indexes.ifReady(bucket) !== undefined;
   }

@@ -170,6 +170,10 @@ export class MemoryNodeApi implements admin.NodeApi, api.KeyApi {
     return { entries, cursor: rest.length > limit ? entries.at(-1)?.key : undefined, isComplete: true };
   }
 
+  hasLargePatches(): boolean {
+    return false;
+  }
+
   isIndexed(): boolean {
     return false;
   }

@@ -67,6 +67,7 @@ export class Stopwatch {
         this.time('listing', `${request.bucket} at ${node}`, ending);
         return result;
       },
+      hasLargePatches: (bucket) => keys.hasLargePatches(bucket),
       isIndexed: (bucket) => keys.isIndexed(bucket),
       listBuckets: (after, timeoutMs) => keys.listBuckets(after, timeoutMs),
       usageOf: (bucket, timeoutMs) => keys.usageOf(bucket, timeoutMs),

@@ -1,11 +1,22 @@
 /** Reads and checks a JSON Merge Patch (RFC 7396) or a JSON Patch (RFC 6902), before anything is sent or changed. */
 
-import { expectedJson, integerIn, type JsonNode, type Member, parseSpan, type Span, split, stringIn } from './json-nodes.ts';
+import {
+  expectedJson,
+  integerIn,
+  type JsonNode,
+  type Member,
+  parseSpan,
+  type Span,
+  split,
+  stringIn,
+} from './json-nodes.ts';
 
 /** The size limit of a patch, and of the value that it changes (rule bounded-patches). */
 export const PATCH_BYTES_MAX = 64 * 1024;
 /** For all values that one patch copies or tests. Each operation reads its own again. */
 export const READ_BYTES_MAX = 2 * PATCH_BYTES_MAX;
+/** Parsing this much takes up to half a millisecond. More is long work, which waits for the tick budget. */
+export const PATCH_STEP_BYTES = 16 * 1024;
 export const OPERATIONS_MAX = 100;
 /** For the nesting of a patch, and for the segments of a path. */
 export const LEVELS_MAX = 32;

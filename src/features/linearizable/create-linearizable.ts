@@ -21,6 +21,7 @@ import { OwnVersions } from './proposer/own-versions.ts';
 import { PromiseResolver } from './proposer/promise-resolver.ts';
 import { checkCapacity } from './proposer/proposal-storage.ts';
 import { AGREE, linearizableHandler } from './requests/forwarded-tasks.ts';
+import { LargePatches } from './requests/large-patches.ts';
 import { patchSettings } from './requests/patches.ts';
 import { Proposers } from './requests/proposers.ts';
 import type { CollectionValues, LinearizableDeps } from './requests/requests.ts';
@@ -56,6 +57,7 @@ export function createLinearizable(core: Deps) {
     acceptorCalls,
     collections,
     touch,
+    largePatches: new LargePatches(),
     readUpdate(input, key) {
       if (isTouchInput(input)) return touch;
       const settingsOf = () => patchSettings(deps, key);

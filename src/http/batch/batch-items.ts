@@ -5,7 +5,13 @@ import { CRDT_RULES } from '../../core/crdt/crdt-rules.ts';
 import { encodeOperation } from '../../core/crdt/operation.ts';
 import { boundsIn } from '../../core/crdt/parse-operation.ts';
 import { DELETE, type KeyChange, type Operate } from '../../core/key-change.ts';
-import { PATCH_BYTES_MAX, type Patch, type PatchFormat, readPatch } from '../../core/patches/patch.ts';
+import {
+  PATCH_BYTES_MAX,
+  PATCH_STEP_BYTES,
+  type Patch,
+  type PatchFormat,
+  readPatch,
+} from '../../core/patches/patch.ts';
 import { LEVEL_NAMES, parseLevel, type QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { isJsonObject } from '../../core/text/exact-json.ts';
 import { CRDT_TYPES } from '../../core/versions/version.ts';
@@ -131,7 +137,7 @@ export async function readItems(
       if (item.change?.kind !== 'patch') continue;
       // Each patch is a document of its own, which the limit of a batch's values does not see.
       patchBytes += item.change.text.length;
-      if (patchBytes < PATCH_BYTES_MAX) continue;
+      if (patchBytes < PATCH_STEP_BYTES) continue;
       patchBytes = 0;
       await http.tickBudget.nextStep();
     }

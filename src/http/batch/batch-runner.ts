@@ -115,7 +115,9 @@ class RunningItem implements Work {
     this.queuedMs = http.options.clock.monotonicMs();
     const sentBytes = change?.kind === 'put' ? change.value.length : 0;
     const demand =
-      change?.kind === 'patch' ? patchDemand(bucket, admittedKeys) : itemsDemand(bucket, 1, admittedKeys, sentBytes);
+      change?.kind === 'patch'
+        ? patchDemand(bucket, admittedKeys, change.text.length, http.api.keys)
+        : itemsDemand(bucket, 1, admittedKeys, sentBytes);
     http.admission.schedule(demand, this, placeMs ?? this.queuedMs);
   }
 

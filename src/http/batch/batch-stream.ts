@@ -1,4 +1,5 @@
 import { StoreError } from '../../contracts/errors.ts';
+import { PATCH_STEP_BYTES } from '../../core/patches/patch.ts';
 import { withExactNumbers } from '../../core/text/exact-json.ts';
 import { LineSplitter } from '../../core/text/line-splitter.ts';
 import { BATCH_BYTES_MAX, BATCH_ITEMS_MAX, batchBytesMax, batchValuesMax } from '../http-limits.ts';
@@ -22,7 +23,7 @@ import { type BatchRunner, type ItemOutcome, lineOf, redacted, valueBytesOf, wit
  * A streamed batch of any length, as newline-delimited JSON. Each line gets a response line, in order.
  *
  * 1. Backpressure: reading pauses while many lines are pending, the client does not read the responses, or the disk is
- *    overloaded ({@link WriteThrottle}).
+ *    overloaded ({@link WriteThrottle}). After large patches, it waits for the tick budget.
  * 2. An invalid line gets an error, and the next one is served.
  * 3. If the client stalls, its token is revoked or memory runs out, a last line has the error. A node that is about to
  *    stop just ends the stream. Either way, lines without a response were not begun.
@@ -54,6 +55,9 @@ class LineStream {
   private writtenBytes = 0;
   /** Whether the lines that were read last wait for the disk to catch up, so that no more may be read. */
   private isThrottled = false;
+  /** The length of the patches that were parsed since reading last waited for the tick budget. */
+  private patchBytes = 0;
+  private awaitsStep = false;
   /** The request's body. It ends first: the lines that were read still get their responses. */
   private input: 'reading' | 'paused' | 'ended' = 'reading';
   /** The response. `blocked`: the client has yet to read what was written, and a flush follows when it has. */
@@ -123,6 +127,7 @@ class LineStream {
     }
     this.splitter.push(chunk);
     this.throttleWrites();
+    this.yieldAfterPatches();
     this.applyBackpressure();
   }
 
@@ -135,6 +140,17 @@ class LineStream {
     this.isThrottled = delay !== undefined && (!incoming.complete || incoming.readableLength > 0);
     void delay?.then(() => {
       this.isThrottled = false;
+      this.applyBackpressure();
+    });
+  }
+
+  /** Each patch is a document of its own, which takes far longer to parse than its line. */
+  private yieldAfterPatches(): void {
+    if (this.patchBytes < PATCH_STEP_BYTES) return;
+    this.patchBytes = 0;
+    this.awaitsStep = true;
+    void this.runner.http.tickBudget.firstStep().then(() => {
+      this.awaitsStep = false;
       this.applyBackpressure();
     });
   }
@@ -178,6 +194,7 @@ class LineStream {
       return done({ kind: 'failed', error: lineError(error) });
     }
     if (item.change !== undefined) this.writtenBytes += bytes;
+    if (item.change?.kind === 'patch') this.patchBytes += item.change.text.length;
     this.runner.run(item, defaultTimeoutMs(this.runner.http, bytes), done);
   }
 
@@ -251,7 +268,7 @@ class LineStream {
     if (this.input === 'ended') return;
     const { ctx } = this.runner;
     const isFull = this.slots.length >= BATCH_ITEMS_MAX || this.slotBytes > BATCH_BYTES_MAX;
-    const input = this.output === 'blocked' || this.isThrottled || isFull ? 'paused' : 'reading';
+    const input = this.output === 'blocked' || this.isThrottled || this.awaitsStep || isFull ? 'paused' : 'reading';
     if (input === this.input) return;
     this.input = input;
     ctx.failBody = input === 'paused' ? undefined : this.failInput;

@@ -29,7 +29,10 @@ describe('PATCH', () => {
 
   test('has no body but a patch, and names the types of those', async () => {
     const { status, headers } = await http.request('PATCH', PATH, [], '{"name":"ann"}');
-    expect([status, headers['accept-patch']]).toEqual([415, 'application/merge-patch+json, application/json-patch+json']);
+    expect([status, headers['accept-patch']]).toEqual([
+      415,
+      'application/merge-patch+json, application/json-patch+json',
+    ]);
   });
 });
 

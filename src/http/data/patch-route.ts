@@ -3,7 +3,13 @@
 import { isUtf8 } from 'node:buffer';
 import { StoreError } from '../../contracts/errors.ts';
 import { TOUCH } from '../../core/key-change.ts';
-import { PATCH_BYTES_MAX, PATCH_FORMATS, type PatchFormat, readPatch } from '../../core/patches/patch.ts';
+import {
+  PATCH_BYTES_MAX,
+  PATCH_FORMATS,
+  PATCH_STEP_BYTES,
+  type PatchFormat,
+  readPatch,
+} from '../../core/patches/patch.ts';
 import { PATCH_TYPES } from '../../encoding/patch-types.ts';
 import { patchDemand } from '../../serving/admission/demand.ts';
 import type { HttpContext } from '../http-context.ts';
@@ -45,7 +51,13 @@ async function patch(
   const parameters = patchParameters(ctx.query);
   rejectMeta(ctx.headers, 'patch');
   const condition = writeCondition(http, address.bucket, ctx.headers);
-  await takeTurn(http, ctx, patchDemand(address.bucket, 1), parameters.timeoutMs);
+  const demandNow = () => patchDemand(address.bucket, 1, body.length, http.api.keys);
+  const demand = demandNow();
+  await takeTurn(http, ctx, demand, parameters.timeoutMs);
+  // The patches before it may have shown meanwhile that the bucket's values are large.
+  if (demand.kind === 'keys' && demandNow().kind !== 'keys')
+    await takeTurn(http, ctx, demandNow(), parameters.timeoutMs);
+  if (body.length >= PATCH_STEP_BYTES) await http.tickBudget.firstStep();
   if (!isUtf8(body)) throw badBody('', 'expected valid UTF-8');
   const change = readPatch(format, body.toString(), badBody);
   const request = writeRequest(http, ctx, address, parameters, change, condition);

@@ -86,7 +86,9 @@ const patched: OperationResponse = {
   ...written,
   headers: {
     ...written.headers,
-    'Quorate-Value-Lost': z.literal('true').describe('With `returnvalue`: the patch was applied, but its value is lost.'),
+    'Quorate-Value-Lost': z
+      .literal('true')
+      .describe('With `returnvalue`: the patch was applied, but its value is lost.'),
   },
 };
 const noPatch: OperationResponse = {

@@ -2,6 +2,7 @@
 
 import type { KeyApi, ListKeysRequest } from '../../coordinator/api.ts';
 import { keyRange } from '../../core/key-range.ts';
+import { PATCH_STEP_BYTES } from '../../core/patches/patch.ts';
 import { sharedPartitionKey } from '../../core/ring/partition-key.ts';
 import type { WorkKind } from './work-kinds.ts';
 
@@ -60,11 +61,19 @@ export function itemsDemand(bucket: string, count: number, total: number, sentBy
   return { bucket, kind: 'few-keys', cost: count + costOfBytes(sentBytes) };
 }
 
-/** A patch in a request for `total` keys. Its cost depends on the size of the value, which only its proposer sees. */
-export const patchDemand = (bucket: string, total: number): Demand => ({
-  ...itemsDemand(bucket, 1, total),
-  cost: SMALL_COST_MAX,
-});
+/**
+ * A patch in a request for `total` keys. Its cost depends on the size of the value, which only its proposer sees. Large
+ * ones wait for the tick budget there, so they must not hold the seats of small requests.
+ */
+export function patchDemand(
+  bucket: string,
+  total: number,
+  sentBytes: number,
+  keys: Pick<KeyApi, 'hasLargePatches'>,
+): Demand {
+  const isLarge = total <= FEW_KEYS_MAX && (sentBytes >= PATCH_STEP_BYTES || keys.hasLargePatches(bucket));
+  return { bucket, kind: isLarge ? 'large-values' : itemsDemand(bucket, 1, total).kind, cost: SMALL_COST_MAX };
+}
 
 export function listingDemand(request: ListKeysRequest, keys: Pick<KeyApi, 'isIndexed'>): Demand {
   const { bucket, limit, partition } = request;

@@ -2,6 +2,7 @@ import { expect, it, vi } from 'vitest';
 import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import { PatchUpdate } from '../../../src/features/linearizable/paxos/patch-update.ts';
 import { OWN_VERSIONS } from '../../../src/rpc/transport/handshake.ts';
+import { patchDemand } from '../../../src/serving/admission/demand.ts';
 import { backupOf, restoreTo } from '../../support/backups.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { redisUpdate } from '../../support/redis-updates.ts';
@@ -13,6 +14,7 @@ const patch = (document: object, more: Partial<WriteRequest> = {}) =>
 const PAY = { op: 'increment', path: '/gold', value: -1, min: 0 };
 const buy = (item: number) => patch([PAY, { op: 'add', path: '/items/-', value: item }], { idempotencyKey: `${item}` });
 const player = (gold: number, ...items: number[]): string => JSON.stringify({ gold, items });
+const LARGE = put('k', JSON.stringify({ gold: 99, items: [], text: 'x'.repeat(60_000) }));
 const upTo = (last: number) => Array.from({ length: last }, (_, i) => i + 1);
 
 /** `older`: a node that speaks the protocol of the previous release. */
@@ -202,6 +204,54 @@ it.each<[string, (started: Started) => Promise<unknown>]>([
   expect(await values()).toEqual([player(20, ...upTo(30))]);
 });
 
+it('a large patch is hedged according to the time that such patches have taken', async () => {
+  const { cluster, write, proposer, stranger } = await start();
+  await write(put('k', '{}'));
+  const large = patch({ text: 'x'.repeat(20_000) }, { timeoutMs: 2000 });
+  const { keys } = cluster.node(stranger).api;
+  for (const _ of upTo(64)) await cluster.settle(keys.write(large));
+  cluster.pause(proposer);
+  const isApplied = keys.write(large).then(() => true);
+  await cluster.pass(100);
+  expect(await Promise.race([isApplied, false])).toBe(true);
+});
+
+it.each([
+  ['a success', { gold: 1 }],
+  ['a refusal', [{ op: 'remove', path: '/none' }]],
+])('admission learns from %s whether the patches of a bucket are bulk work', async (_, document) => {
+  const { cluster, write, stranger } = await start();
+  const { keys } = cluster.node(stranger).api;
+  const kindAfter = async (count: number) => {
+    for (const _ of upTo(count))
+      await cluster.settle(keys.write(patch(document, { returnValue: false })).catch(String));
+    return patchDemand('b', 1, 10, keys).kind;
+  };
+  await write(LARGE);
+  expect([await kindAfter(1), await kindAfter(1)]).toEqual(['keys', 'large-values']);
+  await write(put('k', player(5)));
+  expect(await kindAfter(2)).toBe('keys');
+});
+
+it.each([
+  ['a large value waits', true],
+  ['a small value does not wait', false],
+])('the patch of %s for the tick budget, and is computed once', async (_, isLarge) => {
+  const { cluster, write, proposer } = await start();
+  await write(isLarge ? LARGE : put('k', player(99)));
+  const { keys } = cluster.node(proposer).api;
+  const parse = vi.spyOn(JSON, 'parse');
+  const parsedValues = () => parse.mock.calls.filter(([text]) => text.startsWith('{"gold"')).length;
+  try {
+    const results = keys.writeAll(upTo(4).map(buy));
+    expect(parsedValues()).toBe(isLarge ? 0 : 1);
+    await cluster.settle(Promise.all(results));
+    expect(parsedValues()).toBe(4);
+  } finally {
+    parse.mockRestore();
+  }
+});
+
 it('works beside the previous release', async () => {
   const { write, values } = await start('n5');
   await write(put('k', player(5)));
@@ -209,7 +259,6 @@ it('works beside the previous release', async () => {
   expect(await values()).toEqual([player(0, ...upTo(5))]);
 });
 
-const LARGE = put('k', JSON.stringify({ gold: 99, items: [], text: 'x'.repeat(60_000) }));
 const DOUBLING = patch(Array(13).fill({ op: 'copy', from: '/items', path: '/items/-' }));
 
 it.each([

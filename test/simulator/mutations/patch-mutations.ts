@@ -33,4 +33,27 @@ export const PATCH_MUTATIONS: readonly Mutation[] = [
     replace: '',
     ...BOUNDED,
   },
+  {
+    name: 'a hedge that finds a patch overwritten does not wait for its value',
+    file: 'features/linearizable/requests/request-machine.js',
+    find: 'return this.lacksPatchedValue(write, current);',
+    replace: 'return false;',
+    ...BOUNDED,
+    rule: 'atomic-updates',
+  },
+  {
+    name: 'a proposer that was preempted forgets the value of its patch',
+    file: 'features/linearizable/paxos/updates.js',
+    find: 'update.patch && written.version',
+    replace: 'undefined',
+    ...BOUNDED,
+    rule: 'atomic-updates',
+  },
+  {
+    name: 'patches of large values do not wait for the tick budget',
+    file: 'features/linearizable/proposer/patches-ahead.js',
+    find: 'bytes += next.value;',
+    replace: '',
+    ...BOUNDED,
+  },
 ];

@@ -52,6 +52,9 @@ export interface PlainWrite extends LinearizableWrite {
 
 export const isPlainWrite = (write: LinearizableWrite): write is PlainWrite => write.change.kind !== 'update';
 
+export const isPatchWrite = (write: LinearizableWrite | undefined): boolean =>
+  write?.change.kind === 'update' && write.change.patch !== undefined;
+
 /** Whether a client has chosen the `Idempotency-Key`, and so may send the write again. */
 export const hasClientKey = ({ idempotencyKey }: Pick<LinearizableWrite, 'idempotencyKey'>): boolean =>
   !idempotencyKey.startsWith(GENERATED_PREFIX);

@@ -33,6 +33,7 @@ export class PatchUpdate implements Update {
   readonly kind = 'update';
   readonly input: Uint8Array;
   readonly digest: number;
+  private latest: { readonly before: Uint8Array; readonly result: Uint8Array | PatchRefusal } | undefined;
 
   constructor(
     private readonly settings: PatchSettings,
@@ -63,15 +64,21 @@ export class PatchUpdate implements Update {
     return { change: { kind: 'put', value, contentType, meta }, lifeMs, reply: NO_REPLY, shortReply: this.digest };
   }
 
-  private patchedValue({ value, contentType }: CurrentValue): Uint8Array | PatchRefusal {
+  /** Remembers its latest result, so that this work can be done ahead of the round. */
+  patchedValue({ value, contentType }: CurrentValue): Uint8Array | PatchRefusal {
     const type = this.settings.typeOf(contentType);
     if (type !== 'string') return { code: 'wrong-type', reason: `the key holds a Redis ${type}: expected JSON` };
     if (value.length > PATCH_BYTES_MAX)
       return { code: 'value-too-large', reason: `a patch changes only values of up to ${PATCH_BYTES_MAX} bytes` };
+    if (this.latest === undefined || !bufferOf(value).equals(this.latest.before))
+      this.latest = { before: value, result: this.compute(value) };
+    return this.latest.result;
+  }
+
+  private compute(value: Uint8Array): Uint8Array | PatchRefusal {
     const text = bufferOf(value).toString();
     const json = Buffer.from(text).equals(value) ? parseSpan(text) : undefined;
-    if (json === undefined)
-      return { code: 'wrong-type', reason: `the key holds no JSON: ${expectedJson(text)}` };
+    if (json === undefined) return { code: 'wrong-type', reason: `the key holds no JSON: ${expectedJson(text)}` };
     const result = applyPatch(this.patch, json);
     if (typeof result !== 'string') return { code: 'patch-failed', ...result };
     const patched = Buffer.from(result);

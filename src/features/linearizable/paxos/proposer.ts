@@ -33,6 +33,7 @@ import type { Electorate } from './electorate.ts';
 import { KeyPast, type PastSources, type ProposalBase } from './key-past.ts';
 import {
   hasExpired,
+  isPatchWrite,
   isPlainWrite,
   type LinearizableWrite,
   lastWrittenOf,
@@ -273,9 +274,12 @@ export class Proposer<N> {
     if (!this.isQuorum([...promises.keys()])) return WAIT;
     const { current, isChosen } = this.electorate.highestAccepted(promises);
     this.baseState = { current, nowMs };
-    const results = this.evaluate(current, nowMs);
+    // Each patch would be computed for this version, although all but the first will be applied to another.
+    const results =
+      this.hasPatches && this.needsVersionAfter(current, nowMs) ? undefined : this.evaluate(current, nowMs);
     // If this node has missed the version, add it to the history now. Otherwise the next one would leave a gap.
     if (current !== this.promises.get(this.self)?.accepted) this.local.historyOf(current);
+    if (results === undefined) return { kind: 'propose' };
     const canSkipAccept = isChosen && !hasExpired(current, nowMs);
     const isDone = canSkipAccept ? !this.needsVersion(results) : results.every(isUndecided);
     return isDone ? { kind: 'done', results } : { kind: 'propose' };
@@ -320,6 +324,10 @@ export class Proposer<N> {
       : results;
     this.unreachable = [];
     return proposal;
+  }
+
+  private get hasPatches(): boolean {
+    return this.requests.some(({ write }) => isPatchWrite(write));
   }
 
   private get updates(): Updates {

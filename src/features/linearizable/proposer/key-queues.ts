@@ -4,6 +4,7 @@ import type { OutcomeListener, QuorumReport } from '../../../coordinator/api.ts'
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
 import type { Epoch, ObjectKey } from '../../../core/ids.ts';
+import { PATCH_STEP_BYTES } from '../../../core/patches/patch.ts';
 import type { QuorumLevel } from '../../../core/quorum/quorum-spec.ts';
 import type { KeyAddress } from '../../../replica/messages/key-address.ts';
 import type { Verdict } from '../paxos/linearizable-write.ts';
@@ -13,7 +14,7 @@ import type { ProposedReply } from '../paxos/updates.ts';
 const WAITING_MAX = 1000;
 /** Maximum number of requests per round. The version that it creates has a receipt of each write. */
 const ROUND_MAX = 64;
-/** A round takes no further patch once its patches process this much: it computes them all in one tick. */
+/** A round takes no further patch once its patches process this much: it may have to compute them in one tick. */
 const ROUND_PATCH_BYTES = 256 * 1024;
 
 /** Call `onEnd` once, before the requests get their responses. */
@@ -127,8 +128,14 @@ export interface LinearizableOutcome {
   readonly reply?: Uint8Array | undefined;
   /** The write has changed nothing, and no other attempt with its origin will. */
   readonly isCancelled?: boolean | undefined;
+  /** Set by another node, which may leave the value out of `current`: see {@link hasLargeValue}. */
+  readonly isLarge?: boolean | undefined;
   readonly quorum: QuorumReport;
 }
+
+/** Whether a patch of the value is long work. */
+export const hasLargeValue = ({ isLarge, current }: LinearizableOutcome): boolean =>
+  isLarge === true || (current?.version.length ?? 0) >= PATCH_STEP_BYTES;
 
 /** This attempt has not applied the write, because of its origin. */
 export interface OriginRejection {

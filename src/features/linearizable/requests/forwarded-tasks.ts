@@ -22,8 +22,8 @@ import { readAddress, writeAddress } from '../../../replica/messages/key-address
 import type { CallDone } from '../../../rpc/calls.ts';
 import type { RequestHandler } from '../../../rpc/incoming.ts';
 import { defineMethod } from '../../../rpc/method.ts';
-import { type LinearizableWrite, VERDICTS } from '../paxos/linearizable-write.ts';
-import type { LinearizableTask, ProposerReply } from '../proposer/key-queues.ts';
+import { isPatchWrite, type LinearizableWrite, VERDICTS } from '../paxos/linearizable-write.ts';
+import { hasLargeValue, type LinearizableTask, type ProposerReply } from '../proposer/key-queues.ts';
 import { enqueueRequest, type ProposerDeps } from './proposers.ts';
 import type { Attempt } from './request-machine.ts';
 
@@ -35,18 +35,14 @@ const LOCAL_MARGIN_MS = 2;
 
 /** Carries the attempts of one request. */
 export class AttemptChannel implements Channel<Attempt, ProposerReply> {
-  readonly hedge: HedgeDelay;
-
   /** `isBatched`: the request may share its messages with others of a batch. */
   constructor(
     private readonly deps: ProposerDeps,
     private readonly view: MembershipView,
     private readonly task: Omit<ForwardedTask, 'origin' | 'isHedge'>,
     private readonly isBatched: boolean,
-  ) {
-    const { read, write, batch } = deps.proposers.hedgeDelays;
-    this.hedge = task.write === undefined ? read : isBatched ? batch : write;
-  }
+    readonly hedge: HedgeDelay,
+  ) {}
 
   local({ origin, isHedge }: Attempt, leftMs: number, listener: LocalListener<ProposerReply>): void {
     const { clock } = this.deps;
@@ -91,7 +87,7 @@ export function linearizableHandler(deps: ProposerDeps): RequestHandler {
     requireKnownQuorum(view, { total: task.level, owners: 0 });
     return {
       begin: (timeoutMs, listener) => enqueueRequest(deps, { ...task, timeoutMs }, listener),
-      writeOutcome: (out, outcome) => writeProposerReply(out, view, outcome, task.withValue),
+      writeOutcome: (out, outcome) => writeProposerReply(out, view, outcome, task),
     };
   });
 }
@@ -103,12 +99,14 @@ const ORIGIN_REJECTED = 4;
 const UNDECIDED_UPDATE = 5;
 /** Has the version that the patch has made, in place of a reply. */
 const UNDECIDED_PATCH = 6;
-/** The first protocol version that has it. */
-const FIRST_WITH_UNDECIDED_PATCH = 23;
 
 /** Always set: Paxos counts only flushed votes. */
 const IS_FLUSHED = 1;
 const IS_CANCELLED = 2;
+/** A patch has met a large value. */
+const IS_LARGE = 4;
+/** The first protocol version with {@link UNDECIDED_PATCH} and {@link IS_LARGE}. */
+const FIRST_WITH_PATCH_REPLIES = 23;
 
 const IS_WRITE = 1;
 const IS_DELETE = 2;
@@ -225,10 +223,12 @@ function countIn(source: ByteReader): number {
   return count;
 }
 
-function writeProposerReply(out: ByteWriter, view: MembershipView, outcome: ProposerReply, withValue: boolean): void {
+function writeProposerReply(out: ByteWriter, view: MembershipView, outcome: ProposerReply, task: ForwardedTask): void {
+  const { write, withValue } = task;
+  const isPatchReply = isPatchWrite(write) && view.oldestProtocol >= FIRST_WITH_PATCH_REPLIES;
   if ('proposed' in outcome) {
     const { dot, reply, version } = outcome.proposed;
-    const hasVersion = version !== undefined && withValue && view.oldestProtocol >= FIRST_WITH_UNDECIDED_PATCH;
+    const hasVersion = version !== undefined && withValue && isPatchReply;
     writeDot(out.u8(hasVersion ? UNDECIDED_PATCH : UNDECIDED_UPDATE), dot);
     out.raw(hasVersion ? version : reply);
     return;
@@ -243,7 +243,7 @@ function writeProposerReply(out: ByteWriter, view: MembershipView, outcome: Prop
   out
     .u8(reply === undefined ? DONE : DONE_WITH_REPLY)
     .u8(VERDICTS.indexOf(verdict))
-    .u8(IS_FLUSHED | cancelled);
+    .u8(IS_FLUSHED | cancelled | (isPatchReply && hasLargeValue(outcome) ? IS_LARGE : 0));
   writeTimings(out.varint(quorum.required).varint(quorum.owners), view, quorum);
   // An update's reply makes the version unnecessary.
   if (reply !== undefined) out.raw(reply);
@@ -265,11 +265,12 @@ function readProposerReply(source: ByteReader, view: MembershipView): ProposerRe
     return { isCancelled: source.u8() === IS_CANCELLED, nextOrigin: source.varint() as Timestamp };
   const verdict = VERDICTS[source.u8()];
   if ((kind !== DONE && kind !== DONE_WITH_REPLY) || verdict === undefined) throw new DecodeError('an unknown outcome');
-  const isCancelled = (source.u8() & IS_CANCELLED) !== 0;
+  const flags = source.u8();
+  const [isCancelled, isLarge] = [(flags & IS_CANCELLED) !== 0, (flags & IS_LARGE) !== 0];
   const [required, owners] = [source.varint(), source.varint()];
   const quorum = { required, owners, fallbacks: 0, hedged: 0, ...readTimings(source, view) };
   if (kind === DONE_WITH_REPLY)
-    return { verdict, current: undefined, quorum, isCancelled, reply: Uint8Array.from(source.rest()) };
+    return { verdict, current: undefined, quorum, isCancelled, isLarge, reply: Uint8Array.from(source.rest()) };
   const current = source.remaining === 0 ? undefined : { dot: readDot(source), version: Buffer.from(source.rest()) };
-  return { verdict, current, quorum, isCancelled };
+  return { verdict, current, quorum, isCancelled, isLarge };
 }

@@ -1,14 +1,26 @@
+import { StoreError } from '../../../contracts/errors.ts';
 import type { OutcomeListener } from '../../../coordinator/api.ts';
 import type { CoordinatorDeps } from '../../../coordinator/coordinator-deps.ts';
 import { drive } from '../../../coordinator/driver/driver.ts';
-import { HedgeDelay, WRITES } from '../../../core/hedging/hedge-delay.ts';
+import { HedgeDelay, type HedgePolicy, WRITES } from '../../../core/hedging/hedge-delay.ts';
 import type { NodeId, Partition } from '../../../core/ids.ts';
-import type { DecodeUpdate } from '../../../core/key-change.ts';
+import type { CurrentValue, DecodeUpdate } from '../../../core/key-change.ts';
+import { isAbsent } from '../../../core/reduction/linearizable.ts';
+import { decodeVersion } from '../../../core/versions/version.ts';
 import type { MembershipView } from '../../../membership/membership-view.ts';
+import { tryRead } from '../../../replica/partition/record-errors.ts';
 import type { CallBatcher } from '../../../rpc/call-batcher.ts';
-import type { LinearizableWrite } from '../paxos/linearizable-write.ts';
+import { isPatchWrite, type LinearizableWrite } from '../paxos/linearizable-write.ts';
 import type { AcceptorCalls } from '../proposer/acceptor-calls.ts';
-import { type KeyQueues, type LinearizableTask, type ProposerReply, QueuedRequest } from '../proposer/key-queues.ts';
+import {
+  type BeginRound,
+  type KeyQueues,
+  type LinearizableKey,
+  type LinearizableTask,
+  type ProposerReply,
+  QueuedRequest,
+} from '../proposer/key-queues.ts';
+import { computePatchesAhead } from '../proposer/patches-ahead.ts';
 import { PaxosRound, type PaxosRoundDeps } from '../proposer/paxos-round.ts';
 import type { AcceptorReply } from '../proposer/phase.ts';
 import type { RoundMessage } from '../proposer/round-machine.ts';
@@ -24,6 +36,9 @@ interface RequestParts {
   readonly readUpdate: DecodeUpdate;
 }
 
+/** They wait for the tick budget at their proposer, and a hedge doubles their work. So the delay begins high. */
+const LARGE_PATCHES: HedgePolicy = { ...WRITES, initialMs: 250, maxMs: 1000 };
+
 /** Lower comes first. A slow owner lies between `slow` and `slowest`, depending on how slow it is. */
 const PREFERENCE = { steady: 0, slow: 1, slowest: 2, unsteady: 3, full: 4, unable: 5 } as const;
 
@@ -32,8 +47,13 @@ const PREFERENCE = { steady: 0, slow: 1, slowest: 2, unsteady: 3, full: 4, unabl
  * and skip phase 1, whereas two would preempt each other. So an owner loses its place only if it is clearly slow.
  */
 export class Proposers {
-  /** Reads, writes and batches take very different times, so each kind has its own hedge delay. */
-  readonly hedgeDelays = { read: new HedgeDelay(WRITES), write: new HedgeDelay(WRITES), batch: new HedgeDelay(WRITES) };
+  /** Reads, writes, batches and large patches take very different times, so each kind has its own hedge delay. */
+  readonly hedgeDelays = {
+    read: new HedgeDelay(WRITES),
+    write: new HedgeDelay(WRITES),
+    batch: new HedgeDelay(WRITES),
+    largePatch: new HedgeDelay(LARGE_PATCHES),
+  };
 
   constructor(private readonly deps: Pick<CoordinatorDeps, 'self' | 'clock' | 'store' | 'detector' | 'servingState'>) {}
 
@@ -71,16 +91,38 @@ export function enqueueRequest(
 ): QueuedRequest {
   const queued = new QueuedRequest(deps.clock, task, listener);
   deps.queues.enqueue(queued, (requests, onEnd) => {
-    const round = new PaxosRound(deps, requests, onEnd);
-    drive<RoundMessage, AcceptorReply, undefined>(deps, {
-      machine: round,
-      channels: (message) => ('address' in message ? deps.acceptorCalls.channelOf(message) : round),
-      timeoutMs: Math.max(...requests.map(({ deadlineMs }) => deadlineMs)) - deps.clock.monotonicMs(),
-      done: ignore,
-      failed: rethrow,
+    if (!requests.some((one) => isPatchWrite(one.task.write))) return runRound(deps, requests, onEnd);
+    const changes = requests.map((one) => one.task.write?.change);
+    computePatchesAhead(deps.tickBudget, changes, storedValue(deps, task), () => {
+      // Meanwhile, requests may have timed out or been withdrawn (rule no-late-writes).
+      const nowMs = deps.clock.monotonicMs();
+      for (const request of requests) if (request.deadlineMs <= nowMs) request.expire();
+      const waiting = requests.filter(({ isDone }) => !isDone);
+      if (waiting.length === 0) onEnd([]);
+      else runRound(deps, waiting, onEnd);
     });
   });
   return queued;
+}
+
+function runRound(deps: ProposerDeps, ...[requests, onEnd]: Parameters<BeginRound>): void {
+  const round = new PaxosRound(deps, requests, onEnd);
+  drive<RoundMessage, AcceptorReply, undefined>(deps, {
+    machine: round,
+    channels: (message) => ('address' in message ? deps.acceptorCalls.channelOf(message) : round),
+    timeoutMs: Math.max(...requests.map(({ deadlineMs }) => deadlineMs)) - deps.clock.monotonicMs(),
+    done: ignore,
+    failed: rethrow,
+  });
+}
+
+/** The round itself reports a record that cannot be read. */
+function storedValue({ acceptors, acceptorCalls }: ProposerDeps, key: LinearizableKey): CurrentValue | undefined {
+  const value = tryRead(() => {
+    const { accepted } = acceptors.read(acceptorCalls.addressOf(key)).reply;
+    return accepted === undefined || isAbsent(accepted) ? undefined : decodeVersion(accepted.version, 0);
+  });
+  return value instanceof StoreError ? undefined : value;
 }
 
 function ignore(): void {}

@@ -203,6 +203,36 @@ describe('an update that a hedge finds applied', () => {
   });
 });
 
+describe('a patch that a hedge finds applied and overwritten', () => {
+  const write = { ...put('x'), change: { ...swapFor('x'), patch: { growth: 0 } } };
+  const own = versionBy(put('x', { tag: 17 }), ballot(500));
+  const later = versionBy(put('y'), ballot(600), own);
+
+  function repeated(options: Partial<RequestOptions> = {}, current = later): readonly [Play, string] {
+    const play = new Play({ write, ...options });
+    play.on('start', 'timer');
+    return [play, play.reply('b', outcome('repeated', { current }))];
+  }
+
+  it.each([
+    ['its outcome', outcome('change', { current: own })],
+    ['only its proposal', { proposed: { ...own, reply: new Uint8Array(0) } }],
+  ])('waits for the proposer that has its value, and knows %s', (_, reply) => {
+    const [play, effects] = repeated();
+    play.reply('a', reply);
+    expect([effects, play.result?.outcome.current]).toEqual(['', own]);
+  });
+
+  it('succeeds without the value if that proposer is lost or stays silent', () => {
+    expect([repeated()[0].lose('a'), repeated()[0].on('deadline')]).toEqual(['repeated', 'repeated']);
+  });
+
+  it('does not wait for a value that is current, unwanted, or from an earlier request', () => {
+    const plays = [repeated({}, own), repeated({ withValue: false }), repeated({ origin: 550 as Timestamp })];
+    expect(plays.map(([, effects]) => effects)).toEqual(['repeated', 'repeated', 'repeated']);
+  });
+});
+
 describe('a read at an owner', () => {
   const told = (accepted: Sibling) => ({ accepted, promised: NO_BALLOT });
   const [old, latest] = [versionBy(put('old'), ballot(5)), versionBy(put('new'), ballot(6))];

@@ -18,12 +18,14 @@ import {
   timestampMs,
 } from '../../../core/causality/timestamp.ts';
 import { consistencyOf } from '../../../core/cluster/bucket-properties.ts';
+import type { HedgeDelay } from '../../../core/hedging/hedge-delay.ts';
 import { MISMATCH_DETAIL } from '../../../core/idempotency/mismatch.ts';
 import { type ObjectKey, objectKey } from '../../../core/ids.ts';
 import { invariant } from '../../../core/invariant.ts';
 import type { CurrentValue, Update } from '../../../core/key-change.ts';
 import { isPaged, totalsOfHead } from '../../../core/pages/head.ts';
 import type { PageSource } from '../../../core/pages/page.ts';
+import { PATCH_STEP_BYTES } from '../../../core/patches/patch.ts';
 import type { QuorumLevel } from '../../../core/quorum/quorum-spec.ts';
 import { isAbsent } from '../../../core/reduction/linearizable.ts';
 import { NO_CONTENT } from '../../../core/versions/version.ts';
@@ -33,16 +35,22 @@ import type { NewVersions } from '../../../replica/writes/new-versions.ts';
 import { isRejection } from '../../../rpc/transport/rejection.ts';
 import { mayBeChosenLater } from '../paxos/acceptor.ts';
 import { IncrementUpdate } from '../paxos/increment-update.ts';
-import { type LinearizableWrite, lastWriteOf, receiptOf } from '../paxos/linearizable-write.ts';
+import { isPatchWrite, type LinearizableWrite, lastWriteOf, receiptOf } from '../paxos/linearizable-write.ts';
 import { leaseEnded } from '../paxos/page-lease.ts';
 import { type PatchSettings, PatchUpdate } from '../paxos/patch-update.ts';
 import { TOUCHED } from '../paxos/touch-update.ts';
 import type { FastReadMachine } from '../proposer/fast-read-machine.ts';
-import { acceptsOneOwner, type LinearizableKey, type LinearizableOutcome } from '../proposer/key-queues.ts';
+import {
+  acceptsOneOwner,
+  hasLargeValue,
+  type LinearizableKey,
+  type LinearizableOutcome,
+} from '../proposer/key-queues.ts';
 import { fastRead } from '../proposer/paxos-round.ts';
 import type { ProposalStorage } from '../proposer/proposal-storage.ts';
 import { type CounterDeps, counterAfter, incrementOf, refusalOf } from './counters.ts';
 import { AttemptChannel } from './forwarded-tasks.ts';
+import type { LargePatches } from './large-patches.ts';
 import { patchOf, patchRefusal, withPatchedValue } from './patches.ts';
 import { PreconditionFailed } from './precondition-failed.ts';
 import type { ProposerDeps } from './proposers.ts';
@@ -66,6 +74,7 @@ export interface LinearizableDeps extends ProposerDeps, Pick<CounterDeps, 'check
   readonly valueBytes: number;
   readonly collections: CollectionValues;
   readonly touch: Update;
+  readonly largePatches: LargePatches;
   readonly versions: Pick<NewVersions, 'digest'>;
 }
 
@@ -147,6 +156,7 @@ export async function writeLinearizable(
     return shown === undefined ? result : { ...result, written: shown, siblings: [shown] };
   }
   if (change instanceof PatchUpdate) {
+    deps.largePatches.note(bucket, hasLargeValue(outcome));
     if (verdict === 'unneeded') throw patchRefusal(outcome);
     const result = resultOfReceipt(write, outcome);
     return returnValue ? withPatchedValue(result, found) : result;
@@ -255,7 +265,7 @@ function coordinate(
     proposers: () => proposers.inOrder(view, partition, write),
   });
   const isBatched = batchSize > 0 && !withValue;
-  const attempts = new AttemptChannel(deps, view, task, isBatched);
+  const attempts = new AttemptChannel(deps, view, task, isBatched, hedgeDelayOf(deps, request, isBatched));
   return new Promise((resolve, reject) =>
     drive<RequestMessage, RequestReply, RequestResult>(deps, {
       machine,
@@ -272,6 +282,15 @@ function coordinate(
   );
 }
 
+function hedgeDelayOf(deps: LinearizableDeps, request: GetRequest | WriteRequest, isBatched: boolean): HedgeDelay {
+  const { read, write, batch, largePatch } = deps.proposers.hedgeDelays;
+  if (!('change' in request)) return read;
+  const { bucket, change } = request;
+  if (change.kind === 'patch' && (change.text.length >= PATCH_STEP_BYTES || deps.largePatches.areUsualIn(bucket)))
+    return largePatch;
+  return isBatched ? batch : write;
+}
+
 const isOfUnknownAge = (request: GetRequest | WriteRequest): boolean =>
   'change' in request && request.idempotencyKey !== undefined && request.ageMs === undefined;
 
@@ -279,9 +298,12 @@ const LARGE_UPDATE_BYTES = 2048;
 /** An update of this size, about two members of a sorted set, takes at most as long as one write of a batch. */
 const UPDATE_BYTES_PER_WRITE = 48;
 
-/** A large update is hedged as late as a batch of that many writes: two proposers would both do all of its work. */
+/**
+ * A large update is hedged as late as a batch of that many writes: two proposers would both do all of its work. The size
+ * of a patch says little about its time, so large patches have a hedge delay of their own instead.
+ */
 function weightOf(write: LinearizableWrite | undefined): number {
-  const bytes = write?.change.kind === 'update' ? write.change.input.length : 0;
+  const bytes = write?.change.kind === 'update' && !isPatchWrite(write) ? write.change.input.length : 0;
   return bytes < LARGE_UPDATE_BYTES ? 0 : Math.floor(bytes / UPDATE_BYTES_PER_WRITE);
 }
 
