@@ -28,8 +28,11 @@ export interface KeyApi {
   list(request: ListKeysRequest): Promise<ListKeysResult>;
   /** Whether this node has an index of the bucket's keys, so that a listing costs only its page. */
   isIndexed(bucket: string): boolean;
-  /** Whether many of this node's recent patches in the bucket have met large values. */
-  hasLargePatches(bucket: string): boolean;
+  /**
+   * False once few of this node's recent patches in the bucket have met large values. It begins true, since a burst is
+   * admitted before its first reply.
+   */
+  expectsLargePatches(bucket: string): boolean;
   /** The first buckets whose names follow `after`. Errors: not-ready, quorum-impossible, deadline-exceeded. */
   listBuckets(after: string, timeoutMs: number): Promise<BucketPage>;
   /** Errors: not-ready. */

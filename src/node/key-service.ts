@@ -82,8 +82,8 @@ export class KeyService implements KeyApi {
     }
   }
 
-  hasLargePatches(bucket: string): boolean {
-    return this.linearizable.largePatches.areUsualIn(bucket);
+  expectsLargePatches(bucket: string): boolean {
+    return this.linearizable.largePatches.areUsualIn(bucket) ?? true;
   }
 
   isIndexed(bucket: string): boolean {

@@ -170,7 +170,7 @@ export class MemoryNodeApi implements admin.NodeApi, api.KeyApi {
     return { entries, cursor: rest.length > limit ? entries.at(-1)?.key : undefined, isComplete: true };
   }
 
-  hasLargePatches(): boolean {
+  expectsLargePatches(): boolean {
     return false;
   }
 

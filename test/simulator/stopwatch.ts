@@ -67,7 +67,7 @@ export class Stopwatch {
         this.time('listing', `${request.bucket} at ${node}`, ending);
         return result;
       },
-      hasLargePatches: (bucket) => keys.hasLargePatches(bucket),
+      expectsLargePatches: (bucket) => keys.expectsLargePatches(bucket),
       isIndexed: (bucket) => keys.isIndexed(bucket),
       listBuckets: (after, timeoutMs) => keys.listBuckets(after, timeoutMs),
       usageOf: (bucket, timeoutMs) => keys.usageOf(bucket, timeoutMs),

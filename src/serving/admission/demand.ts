@@ -69,9 +69,9 @@ export function patchDemand(
   bucket: string,
   total: number,
   sentBytes: number,
-  keys: Pick<KeyApi, 'hasLargePatches'>,
+  keys: Pick<KeyApi, 'expectsLargePatches'>,
 ): Demand {
-  const isLarge = total <= FEW_KEYS_MAX && (sentBytes >= PATCH_STEP_BYTES || keys.hasLargePatches(bucket));
+  const isLarge = total <= FEW_KEYS_MAX && (sentBytes >= PATCH_STEP_BYTES || keys.expectsLargePatches(bucket));
   return { bucket, kind: isLarge ? 'large-values' : itemsDemand(bucket, 1, total).kind, cost: SMALL_COST_MAX };
 }
 

@@ -227,10 +227,10 @@ it.each([
       await cluster.settle(keys.write(patch(document, { returnValue: false })).catch(String));
     return patchDemand('b', 1, 10, keys).kind;
   };
+  await write(put('k', player(5)));
+  expect([await kindAfter(0), await kindAfter(1), await kindAfter(20)]).toEqual(['large-values', 'keys', 'keys']);
   await write(LARGE);
   expect([await kindAfter(1), await kindAfter(1)]).toEqual(['keys', 'large-values']);
-  await write(put('k', player(5)));
-  expect(await kindAfter(2)).toBe('keys');
 });
 
 it.each([

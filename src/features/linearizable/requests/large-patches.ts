@@ -1,8 +1,7 @@
 /** The weight of one patch in the moving share. */
 const WEIGHT = 1 / 8;
-/** From this share on, large values take most of the time of a bucket's patches. One patch alone does not reach it. */
+/** From this share on, large values take most of the time of a bucket's patches. */
 const LARGE_SHARE = 1 / 5;
-const FORGOTTEN_SHARE = 1 / 16;
 const BUCKETS_MAX = 1000;
 
 /**
@@ -14,16 +13,18 @@ export class LargePatches {
   private readonly shares = new Map<string, number>();
 
   note(bucket: string, isLarge: boolean): void {
-    const before = this.shares.get(bucket) ?? 0;
+    const before = this.shares.get(bucket) ?? LARGE_SHARE;
     const share = before + WEIGHT * (Number(isLarge) - before);
     this.shares.delete(bucket);
-    if (share < FORGOTTEN_SHARE) return;
     this.shares.set(bucket, share);
+    if (this.shares.size <= BUCKETS_MAX) return;
     const [oldest = bucket] = this.shares.keys();
-    if (this.shares.size > BUCKETS_MAX) this.shares.delete(oldest);
+    this.shares.delete(oldest);
   }
 
-  areUsualIn(bucket: string): boolean {
-    return (this.shares.get(bucket) ?? 0) >= LARGE_SHARE;
+  /** Undefined before the first reply. */
+  areUsualIn(bucket: string): boolean | undefined {
+    const share = this.shares.get(bucket);
+    return share === undefined ? undefined : share >= LARGE_SHARE;
   }
 }
