@@ -43,6 +43,7 @@ export class Sender {
       write: client.write,
       origin: client.write && timestampAt(world.nowMs + world.dice.pick(OFFSETS_MS)),
       isRetry: false,
+      withValue: true,
       needsAll: false,
       fastRead: read instanceof StoreError ? undefined : read,
       proposers: () => owners.map(({ name }) => name),
