@@ -10,6 +10,7 @@ import { ExactNumber, isJsonObject, parseExact, rounded, stringifyExact } from '
 import { CRDT_TYPES, type CrdtType } from '../../core/versions/version.ts';
 import { decodeBase64 } from '../../encoding/json-value.ts';
 import { exactOperation } from '../data/exact-operation.ts';
+import { readTime } from './written-time.ts';
 
 export interface DumpedKey {
   readonly key: string;
@@ -42,6 +43,8 @@ export interface DumpedExpiry {
   readonly ttl: string | undefined;
   /** `never`, or a time in ISO 8601. Replaces `ttl`. */
   readonly expires: string | undefined;
+  /** Set if the line names no zone for `expires`. */
+  readonly isLocalTime?: true;
 }
 
 export class NoKeyError extends Error {
@@ -58,8 +61,6 @@ type Fields = Readonly<Record<string, unknown>>;
 const VERSION_FIELDS = ['value', 'valueBase64', 'json', 'contentType', 'meta', 'ttl', 'expires'];
 /** Fields that refer to writes of the listed bucket, and have no meaning in another one. */
 const IGNORED_FIELDS = ['dot', 'lastModified', 'context', 'etag'];
-
-const WITH_YEAR_AND_DAY = /\d{4}\D+\d|\d\D+\d{4}/;
 
 /** Undefined for the last line of a listing, and for a blank line. Errors: an Error that says what is malformed. */
 export function readDumpLine(line: Uint8Array): DumpedKey | undefined {
@@ -167,11 +168,12 @@ function expiryOf(fields: Fields): DumpedExpiry {
   const neverExpires = time === 'never' || (time === undefined && ttl === undefined && 'lastModified' in fields);
   if (neverExpires) return { ttl: undefined, expires: 'never' };
   if (time === undefined) return { ttl, expires: undefined };
-  const ms = Date.parse(time);
-  // A past date deletes the key, so it must not be a guess: `Date.parse` reads "300" as a year, and "May 5" as in 2001.
-  if (Number.isNaN(ms) || (ms <= Date.now() && !WITH_YEAR_AND_DAY.test(time)))
-    throw new Error('expires: expected a date, such as 2030-05-01T12:00:00Z. A duration goes into the field "ttl"');
-  return { ttl: undefined, expires: new Date(ms).toISOString() };
+  try {
+    const { ms, isLocal } = readTime(time);
+    return { ttl: undefined, expires: new Date(ms).toISOString(), ...(isLocal && { isLocalTime: true }) };
+  } catch (cause) {
+    throw new Error(`expires: ${messageOf(cause)}`, { cause });
+  }
 }
 
 function storedValueOf(fields: Fields): StoredValue {

@@ -69,7 +69,10 @@ function decoded(decoder: TextDecoder, chunk: Buffer): Buffer {
 }
 
 const UTF8_BOM = Buffer.from('\ufeff');
-/** An array, or any two characters that do not begin a comment. */
-const DETECTABLE = /^\s*(?:\[|[^\s#/-]\s*\S)/;
+/**
+ * An array; a line that is one flat object; any other object up to its second line; or any two other characters that do
+ * not begin a comment.
+ */
+const DETECTABLE = /^\s*(?:\[|\{[^[{\r\n]*\}[\r\n]|\{[^\r\n]*[\r\n]\s*\S|[^\s#/{-]\s*\S)/;
 /** Detection ends here, even if there was only whitespace. */
 const BEGINNING_BYTES = 4096;

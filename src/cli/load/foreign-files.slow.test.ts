@@ -152,3 +152,35 @@ describe('the export of another store', () => {
     expect(() => convert({ ...keys, [key]: { S: 'own' } })).toThrow(`${key} exists`);
   });
 });
+
+it('names the array of an object whose rows are on lines of their own, and stores none of them', async () => {
+  const stderr = 'quorate: item 1: there is no field "id": the object has "total", "rows"\n';
+  expect(await load('{"total":2,"rows":[\n{"id":1},\n{"id":2}\n]}\n', 'id')).toEqual({ code: 1, stderr, stored: {} });
+});
+
+it.each(['{"id":1,', '{"id":1,"a":[2', '{"id":1,"a":"[', '{"id":'])('loses only the cut-off line %s', async (cut) => {
+  expect(await load(`${cut}\n{"id":2}\n`, 'id')).toMatchObject({ code: 1, stored: { 2: '{"id":2}' } });
+});
+
+describe('an expiry time', () => {
+  const lineOf = (key: string, expires: string) => `${JSON.stringify({ key, value: expires, expires })}\n`;
+
+  it('that is ambiguous fails its line, and the key keeps its value', async () => {
+    await load(lineOf('a', 'never'));
+    const stderr = expect.stringContaining('line 1: expires: the day or the month may come first in "01/02/2020"');
+    expect(await load(lineOf('a', '01/02/2020'))).toEqual({ code: 1, stderr, stored: { a: 'never' } });
+  });
+
+  it('without a zone gets one warning', async () => {
+    const { code, stderr } = await load(lineOf('a', '2131-05-01 12:00') + lineOf('b', '2131-05-01 12:00'));
+    expect([code, stderr]).toEqual([0, expect.stringMatching(/^.*line 1: expires has no time zone.*\n$/)]);
+  });
+
+  it.each(['2131-02-30T12:00:00Z', 'Fri, 30 Feb 2131 12:00:00 GMT', '+012131-02-30T12:00:00.000Z', '01/02/2131'])(
+    '%s is refused over HTTP too',
+    async (expires) => {
+      const put = new QuorateClient([`127.0.0.1:${http.port}`]).put('b', 'a', 'v', { expires });
+      await expect(put).rejects.toThrow('a time after 2001');
+    },
+  );
+});

@@ -39,6 +39,12 @@ const FILES: readonly (readonly [string, string, readonly string[]])[] = [
     named('item'),
   ],
   ['objects on many lines', `${flattener.join('\n')}\n`, named('item')],
+  ...[
+    `{"rows":[\n${line.join(',\n')}\n]}\n`,
+    `{"rows":[${line.join(',\r\n')}]}`,
+    `{"rows":[${line.join('\n,')}]}`,
+    `{"total":3,\n"rows":[\n${line.join(',\n')}]}`,
+  ].map((text) => ['rows on lines within one object', text, [`item 1: ${JSON.stringify(JSON.parse(text))}`]] as const),
   ['an empty array', '[ ]\n', []],
   ['nothing', '', []],
 ];

@@ -5,7 +5,7 @@ import type { TextReader } from './file-decoder.ts';
  * Converts JSON text in any common layout to NDJSON for a {@link LineSplitter}, one document per line:
  *
  * 1. With the line endings of any system, including a single `\r`.
- * 2. As lines, as one array, or as pretty-printed objects, such as those from `jq`.
+ * 2. As lines, as one array, or as objects of several lines, such as those from `jq`.
  *
  * JSON escapes line breaks in strings, so those in the bytes are never part of a value.
  */
@@ -17,7 +17,8 @@ export class JsonReader implements TextReader {
     private readonly lines: LineSplitter,
     beginning: string,
   ) {
-    if (/^\s*(?:\[|\{[ \t]*[\r\n])/.test(beginning)) this.flattener = new JsonFlattener();
+    if (/^\s*(?:\[|\{[ \t]*[\r\n])/.test(beginning) || continuesOnNextLine(beginning))
+      this.flattener = new JsonFlattener();
   }
 
   get name(): string {
@@ -44,6 +45,22 @@ export class JsonReader implements TextReader {
     for (let at = text.indexOf(RETURN); at >= 0; at = text.indexOf(RETURN, at + 1))
       if (text[at + 1] !== NEWLINE) text[at] = NEWLINE;
   }
+}
+
+/**
+ * Whether the first object goes on in the second line, as in `{"rows":[`. A line of NDJSON that is cut off leaves
+ * brackets open too, but must not take the other lines with it: there, the next object is out of place.
+ */
+function continuesOnNextLine(beginning: string): boolean {
+  const [, line = '', next] = /^\s*([^\r\n]*)[\r\n]\s*(\S)/.exec(beginning) ?? [];
+  const outsideStrings = line.replace(/"(?:[^"\\]|\\.)*"/g, '0').trimEnd();
+  const open: string[] = [];
+  for (const character of outsideStrings) {
+    if ('[{'.includes(character)) open.push(character);
+    else if (']}'.includes(character)) open.pop();
+  }
+  if (open.length === 0 || outsideStrings.includes('"')) return false;
+  return next !== '{' || (open.at(-1) === '[' && /[[,]$/.test(outsideStrings));
 }
 
 /** Puts each item of an array, and each object, on a single line, and changes nothing else. */

@@ -20,6 +20,7 @@ export class KeyReader {
   private count = 0;
   /** Set if the first JSON document is from the export of another store. */
   private advice: string | undefined;
+  private hasWarnedOfZone = false;
 
   /** `key`: the column or field that contains the keys. `seen` counts them, to find duplicates. */
   constructor(
@@ -72,6 +73,13 @@ export class KeyReader {
     };
   }
 
+  private warnOfLocalTime(name: string, { versions, merged, piece }: DumpedKey): void {
+    if (this.hasWarnedOfZone || ![...versions, merged, piece].some((one) => one?.isLocalTime)) return;
+    this.hasWarnedOfZone = true;
+    const { timeZone } = new Intl.DateTimeFormat().resolvedOptions();
+    say(`warning: ${name}: expires has no time zone. Such times are read in ${timeZone}: set TZ for another zone`);
+  }
+
   private add(name: string, bytes: number, read: () => DumpedKey | undefined): void {
     try {
       const found = read();
@@ -81,6 +89,7 @@ export class KeyReader {
         throw new Error(`duplicate key ${JSON.stringify(found.key)}: the first one is kept`);
       if (this.count === 0 && this.advice !== undefined)
         say(`warning: the objects are stored as they are. ${this.advice}`);
+      this.warnOfLocalTime(name, found);
       this.count++;
       this.take({ name, bytes, ...found });
     } catch (error) {

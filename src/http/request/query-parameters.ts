@@ -222,5 +222,10 @@ const EXPIRY_FORMS = 'never, or a time after 2001 with its zone, such as 2031-05
 function parseExpiry(text: string): number | undefined {
   if (text === 'never') return UNLIMITED;
   const ms = [JSON_TIME, HTTP_TIME, FAR_TIME].some((form) => form.test(text)) ? Date.parse(text) : Number.NaN;
-  return isAbsoluteExpiry(ms) ? ms : undefined;
+  return isAbsoluteExpiry(ms) && (JSON_TIME.test(text) || isWrittenAs(new Date(ms), text)) ? ms : undefined;
+}
+
+/** `Date.parse` reads 30 February as a day in March. The weekday is ignored. */
+function isWrittenAs(date: Date, text: string): boolean {
+  return text === date.toISOString() || text.endsWith(date.toUTCString().slice('Mon'.length));
 }

@@ -1,0 +1,50 @@
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { readTime } from './written-time.ts';
+
+it.each([
+  '2031-05-01T12:00:00Z',
+  '2031-05-01t12:00:00.000000000z',
+  '2031-05-01T14:00+02:00',
+  '2031-05-01T07:00:00-0500',
+  '2031-05-01 14:00:00+02',
+  '2031-05-01 14:00:00 +0200',
+  '2031/5/1 12:00:00 UTC',
+  'Thu, 01 May 2031 12:00:00 GMT',
+  'Thursday, 01-May-2031 08:00:00 EDT',
+  'Thu May  1 12:00:00 UTC 2031',
+  'Thu May 01 2031 14:00:00 GMT+0200 (Central European Summer Time)',
+  'May 1, 2031 1:00\u202fPM +01:00',
+])('%s is read in its own zone', (text) => {
+  expect(readTime(text)).toEqual({ ms: Date.UTC(2031, 4, 1, 12), isLocal: false });
+});
+
+it('a day in ISO 8601 begins in UTC', () => {
+  expect(readTime('2032-02-29')).toEqual({ ms: Date.UTC(2032, 1, 29), isLocal: false });
+});
+
+it.each([
+  ['2031-05-01 12:00:00', new Date(2031, 4, 1, 12)],
+  ['1 May 2031', new Date(2031, 4, 1)],
+  ['12/31/2031', new Date(2031, 11, 31)],
+  ['05.05.2031', new Date(2031, 4, 5)],
+])('%s is a local time', (text, date) => {
+  expect(readTime(text)).toEqual({ ms: date.getTime(), isLocal: true });
+});
+
+it('reads every time that a dump can have', () => {
+  fc.assert(
+    fc.property(fc.date({ min: new Date(0), noInvalidDate: true }), (date) => {
+      expect(readTime(date.toISOString())).toEqual({ ms: date.getTime(), isLocal: false });
+    }),
+  );
+});
+
+it.each([
+  ['the day or the month may come first', ['01/02/2027', '01.12.2031', '1-2-2031 12:00 UTC', '31/12/2031']],
+  ['the calendar has no day', ['2031-02-29', '2031-04-31T12:00:00Z', '2031-13-01', 'Sun, 30 Feb 2031 12:00:00 GMT']],
+  ['expected a date, such as', ['', '3600', '20310501', '1935403200', '2031-05', 'May 2031', 'May 5', '01/02/31']],
+  ['expected a date, such as', ['in 3600', 'week 5 2031', '2031-05-01 12:60', '2031-05-01 12:00 CST']],
+])('refuses a time, and says that %s', (message, texts) => {
+  for (const text of texts) expect(() => readTime(text), text).toThrow(message);
+});
