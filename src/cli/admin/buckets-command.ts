@@ -20,7 +20,7 @@ async function buckets({ url, json }: UrlOptions): Promise<number> {
   return all.complete ? EXIT.ok : EXIT.error;
 }
 
-async function allBuckets(client: QuorateClient): Promise<BucketsView> {
+export async function allBuckets(client: QuorateClient): Promise<BucketsView> {
   const { next, ...first } = await client.buckets();
   if (next === undefined) return first;
   const pages: BucketsView[] = [first];

@@ -8,10 +8,11 @@ import { writeAtomically } from '../../storage/atomic-file.ts';
 import { EXIT } from '../exit-codes.ts';
 import { rateText } from '../progress.ts';
 import type { UrlOptions } from '../remote-command.ts';
-import { forTerminal, LiveLines, print } from '../terminal.ts';
+import { forTerminal, LiveLines, print, say } from '../terminal.ts';
 import { bulkClientOf } from './bulk-client.ts';
 import { withPieces } from './dump-pieces.ts';
 import { dumpTable } from './dump-table.ts';
+import { whyEmpty } from './empty-dump.ts';
 import { exitCodeOf } from './list-command.ts';
 
 export interface DumpOptions extends Pick<UrlOptions, 'url'> {
@@ -30,10 +31,11 @@ export async function dump(bucket: string, options: DumpOptions): Promise<number
   const client = await bulkClientOf(url);
   // The system's temporary folder is often small, or in memory.
   const folder = output === undefined ? tmpdir() : dirname(output);
+  const onEmpty = async () => say(`warning: the dump is empty: ${await whyEmpty(client, bucket, prefix)}`);
   const dumpTo = (write: Write): Promise<number> =>
     csv
-      ? dumpTable(client.entries(bucket, { prefix, r: 'quorum' }), folder, write)
-      : dumpLines(client, bucket, options, write);
+      ? dumpTable(client.entries(bucket, { prefix, r: 'quorum' }), folder, write, onEmpty)
+      : dumpLines(client, bucket, options, write, onEmpty);
   if (output === undefined) return dumpTo(print);
   return writeAtomically(output, 0o666, async (append) => {
     const code = await dumpTo((content) => append(content).then(() => true));
@@ -54,6 +56,7 @@ async function dumpLines(
   bucket: string,
   { prefix, output }: DumpOptions,
   write: Write,
+  onEmpty: () => Promise<void>,
 ): Promise<number> {
   const isTerminal = output === undefined && process.stdout.isTTY;
   const status = new LiveLines({ isDelayed: true });
@@ -81,6 +84,7 @@ async function dumpLines(
   } finally {
     status.show([]);
   }
+  if (keys === 0 && isComplete) await onEmpty();
   return exitCodeOf(isComplete);
 }
 

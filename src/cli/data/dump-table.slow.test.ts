@@ -80,3 +80,13 @@ it('keeps its rows beside the output, or else in the temporary folder, and leave
   expect(await run(['dump', 'b', '--csv', '--output', join(folder, 'b.csv')])).toMatchObject({ code: 0 });
   expect(readdirSync(folder)).toEqual(['b.csv']);
 });
+
+it.each([
+  [['order'], 'there is no bucket order. Did you mean orders or borders?'],
+  [['invoices', '--csv'], 'there is no bucket invoices'],
+  [['orders', '--prefix', 'x'], 'orders has no keys that begin with "x"'],
+])('warns that the dump of %j is empty', async (args, why) => {
+  for (const bucket of ['borders', 'orders', 'users']) await client.put(bucket, 'a', 'v');
+  const stderr = `quorate: warning: the dump is empty: ${why}\n`;
+  expect(await run(['dump', ...args, '--output', join(folder, 'export')])).toEqual({ code: 0, text: '', stderr });
+});

@@ -27,18 +27,21 @@ export async function dumpTable(
   entries: AsyncIterable<ListedEntry>,
   folder: string,
   write: (text: string) => Promise<boolean>,
+  onEmpty: () => Promise<void>,
 ): Promise<number> {
   const rows = await Spool.open<Row>(folder);
   try {
     const columns = new Columns();
-    let skipped = 0;
+    let [keys, skipped] = [0, 0];
     for await (const { key, siblings } of entries) {
+      keys++;
       const fields = fieldsOf(siblings);
       if (fields !== undefined) {
         columns.add([key, fields]);
         await rows.add([key, fields]);
       } else if (skipped++ < NAMED_MAX) say(`${forTerminal(key)}: ${kindOf(siblings)} cannot be exported to a table`);
     }
+    if (keys === 0) await onEmpty();
     if (skipped > NAMED_MAX) say(`${skipped} keys cannot be exported to a table`);
     let text = `${BOM}${columns.header()}`;
     for await (const row of rows.items()) {
