@@ -289,7 +289,7 @@ export function url(text: string): string {
 export function seconds(text: string): number {
   const value = /^\d+(\.\d+)?$/.test(text) ? Number(text) : 0;
   if (value > 0 && value <= 86_400) return value;
-  throw new InvalidArgumentError('Expected a number above 0, up to 86400.');
+  throw new InvalidArgumentError('Expected a number above 0, up to 86400: seconds, without a unit.');
 }
 
 export function positive(text: string): number {

@@ -3,7 +3,7 @@ import { statfsSync, writeFileSync } from 'node:fs';
 import { tmpdir, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { parseBytes } from '../../src/config/units.ts';
+import { parseBytes, SIZE_FORMS } from '../../src/config/units.ts';
 import { Workspace } from '../../src/testing/workspace.ts';
 import { addLoadOptions } from '../command/options.ts';
 import { jsonOption } from '../command/scenario.ts';
@@ -118,6 +118,6 @@ async function expectEviction(folder: string): Promise<void> {
 
 function size(text: string): number {
   const bytes = parseBytes(text);
-  if (bytes === undefined) throw new InvalidArgumentError('Expected a whole number of bytes, KiB, MiB or GiB.');
+  if (bytes === undefined) throw new InvalidArgumentError(`Expected ${SIZE_FORMS}.`);
   return bytes;
 }

@@ -16,11 +16,12 @@ export const PACKAGED = fileURLToPath(assetUrl('../../cluster.yaml'));
 export function localConfig(
   file: string | undefined,
   id = process.env[ID_VARIABLE],
+  warn?: (warning: string) => void,
 ): { readonly config: ClusterConfig; readonly isPackaged: boolean } {
   const environment = { ...process.env, [ID_VARIABLE]: id };
   // A broken symbolic link counts as a file, and is reported: its owner does not want another cluster instead.
   const isFile = file !== undefined || lstatSync(DEFAULT_FILE, { throwIfNoEntry: false }) !== undefined;
   const isPackaged = !isFile && !namesNodes(environment);
   const [used, folder] = isPackaged ? [PACKAGED, process.cwd()] : [isFile ? (file ?? DEFAULT_FILE) : undefined];
-  return { config: loadConfig(used, folder, environment), isPackaged };
+  return { config: loadConfig(used, folder, environment, warn), isPackaged };
 }

@@ -1,7 +1,7 @@
 /** Option values are parsed strictly, so that a typo is not ignored. Commander turns errors into exit code 2. */
 
 import { InvalidArgumentError } from 'commander';
-import { formatDuration, parseDurationMs } from '../config/units.ts';
+import { DURATION_FORMS, formatDuration, parseDurationMs } from '../config/units.ts';
 import { parseTtl, TTL_FORMS } from '../core/cluster/bucket-properties.ts';
 import { LEVEL_NAMES, parseLevel, type QuorumLevel } from '../core/quorum/quorum-spec.ts';
 import { TIMEOUT_MS_MAX } from '../core/timeout.ts';
@@ -17,12 +17,15 @@ export function expecting<Value>(what: string, read: (text: string) => Value | u
 export const levelFrom = (least: 0 | 1): ((text: string) => QuorumLevel) =>
   expecting(`a number from ${least}, ${LEVEL_NAMES}`, (text) => parseLevel(text, least));
 
-export const timeoutMs = expecting(`1ms..${formatDuration(TIMEOUT_MS_MAX)}, such as 250ms or 2s`, (text) => {
-  const ms = parseDurationMs(text);
-  return ms !== undefined && ms >= 1 && ms <= TIMEOUT_MS_MAX ? ms : undefined;
-});
+export const timeoutMs = expecting(
+  `1ms..${formatDuration(TIMEOUT_MS_MAX)}, such as 250ms or 2s: ${DURATION_FORMS}`,
+  (text) => {
+    const ms = parseDurationMs(text);
+    return ms !== undefined && ms >= 1 && ms <= TIMEOUT_MS_MAX ? ms : undefined;
+  },
+);
 
-export const durationMs = expecting('a time such as 30s or 10m', parseDurationMs);
+export const durationMs = expecting(`a time such as 30s or 10m: ${DURATION_FORMS}`, parseDurationMs);
 
 /** Returns the text unchanged, because the server parses it. */
 export const ttl = expecting(`a time ${TTL_FORMS}`, (text) => (parseTtl(text) === undefined ? undefined : text));

@@ -8,7 +8,7 @@ import { isPartitionCount, PARTITIONS_MAX } from '../core/ring/partitioner.ts';
 import { httpUrl } from '../core/text/http-url.ts';
 import type { ProcessGroup } from './processes.ts';
 import { formatSetting, LIMIT_SETTINGS, type NumberSetting, TIMEOUT_SETTINGS } from './settings.ts';
-import { parseBytes, parseDurationMs } from './units.ts';
+import { DURATION_FORMS, parseBytes, parseDurationMs, SIZE_FORMS } from './units.ts';
 
 /**
  * The parsed file: sizes in bytes, durations in milliseconds, absolute paths of folders, and defaults filled in.
@@ -188,13 +188,18 @@ export const SETTING_PATHS: readonly string[] = [
 export const PATHS_OF_VARIABLES: readonly string[] = ['nodes', ...SETTING_PATHS];
 
 /** A scalar setting. `read` converts its text, or returns undefined if it is invalid. */
-function field<T>(expected: string, read: (text: string) => T | undefined, defaultValue?: T): z.ZodType<T> {
+function field<T>(
+  expected: string | ((value: unknown) => string),
+  read: (text: string) => T | undefined,
+  defaultValue?: T,
+): z.ZodType<T> {
   const input: z.ZodType = defaultValue === undefined ? z.unknown() : z.unknown().optional();
   return input.transform((value, context) => {
     const given = typeof value === 'string' ? read(value) : undefined;
     const meaning = value === undefined ? defaultValue : given;
     if (meaning !== undefined) return meaning;
-    context.issues.push({ code: 'custom', message: expected, input: value });
+    const message = typeof expected === 'string' ? expected : expected(value);
+    context.issues.push({ code: 'custom', message, input: value });
     return z.NEVER;
   });
 }
@@ -208,7 +213,13 @@ function numberField({ unit, min, max, defaultValue }: NumberSetting): z.ZodType
   const kinds = { bytes: 'a size', count: 'a whole number', ms: 'a duration' } as const;
   const read = { bytes: sizeOf, count: Number, ms: parseDurationMs } as const;
   const expected = `expected ${kinds[unit]} ${formatSetting(unit, min)}..${formatSetting(unit, max)}`;
-  return field(expected, (text) => integer(read[unit](text), min, max), defaultValue);
+  const forms = { bytes: SIZE_FORMS, count: 'digits without a unit', ms: DURATION_FORMS } as const;
+  // The range alone would puzzle somebody who has written 4MB.
+  const explain = (value: unknown): string =>
+    typeof value !== 'string' || Number.isInteger(read[unit](value))
+      ? expected
+      : `${expected}: write ${forms[unit]}, not ${JSON.stringify(value)}`;
+  return field(explain, (text) => integer(read[unit](text), min, max), defaultValue);
 }
 
 /** A size may be a plain number of bytes, in any YAML notation. A duration needs a unit. */

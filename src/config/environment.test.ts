@@ -142,7 +142,10 @@ describe('a mistake in the environment', () => {
       { QUORATE_NODES: '[{ id: n1 }]' },
     ],
     ['QUORATE_NODES: expected a list of nodes', { QUORATE_NODES: 'n1,n2', QUORATE_ID: 'n1' }],
-    ['QUORATE_LIMITS_REQUESTS: expected a whole number 1..65536', { QUORATE_LIMITS_REQUESTS: 'many' }],
+    [
+      'QUORATE_LIMITS_REQUESTS: expected a whole number 1..65536: write digits without a unit, not "many"',
+      { QUORATE_LIMITS_REQUESTS: 'many' },
+    ],
     ['QUORATE_JOIN[1]: expected HOST:PORT, as other nodes reach a member', { QUORATE_JOIN: 'a:9081,b' }],
     ['QUORATE_STATSD: expected HOST:PORT of a StatsD receiver', { QUORATE_STATSD: '[::1]' }],
     ['QUORATE_CLUSTER: expected a name of 1..64 letters, digits, ".", "_" or "-"', { QUORATE_CLUSTER: undefined }],
@@ -186,4 +189,30 @@ describe('a mistake in the environment', () => {
 it('says where nodes are only with their addresses', () => {
   expect(namesNodes({ QUORATE_ID: 'n1', QUORATE_LIMITS_REQUESTS: '9' })).toBe(false);
   expect(namesNodes({ QUORATE_HOST: 'a' })).toBe(true);
+});
+
+describe('a value that is taken literally', () => {
+  function read(environment: Environment, node = '') {
+    const warnings: string[] = [];
+    const file = `{ cluster: shop, nodes: [{ id: n1, host: localhost${node} }] }`;
+    const result = parseConfig(file, '/folder', environment, (warning) => warnings.push(warning.split(',')[0] ?? ''));
+    return { warnings, data: result.kind === 'config' ? result.config.nodes[0]?.data : undefined };
+  }
+  const NULL = 'null is read as that text';
+  const QUOTES = 'the quotes are part of the value: remove them';
+
+  it('keeps its meaning, and gets a warning', () => {
+    const warnings = [`nodes[0].data: ${NULL}`, `nodes[0].zone: ${NULL}`];
+    expect(read({}, ', data: null, zone: NULL')).toEqual({ data: '/folder/null', warnings });
+    expect(read({ QUORATE_DATA: '"/v"' })).toEqual({ data: '/folder/"/v"', warnings: [`QUORATE_DATA: ${QUOTES}`] });
+    expect(read({ QUORATE_SECRET: "'words'" }).warnings).toEqual([`QUORATE_SECRET: ${QUOTES}`]);
+  });
+
+  it('gets the warning also if it is invalid', () => {
+    expect(read({ QUORATE_HTTP: '"8081"' })).toEqual({ data: undefined, warnings: [`QUORATE_HTTP: ${QUOTES}`] });
+  });
+
+  it('gets none for quotes that YAML removes', () => {
+    expect(read({ QUORATE_HOSTS: '["a", "b"]' }, ', data: "./null"')).toEqual({ data: '/folder/null', warnings: [] });
+  });
 });

@@ -259,9 +259,19 @@ describe('a value of the wrong kind', () => {
       fileWithNode(0, { host: '127.0.0' }),
     ],
     ['nodes[0].bind: expected a host name or address to listen on', fileWithNode(0, { bind: 'a b' })],
-    ['limits.valueBytes: expected a size 1..64MiB', file({ limits: { valueBytes: '1MB' } })],
-    ['limits.siblings: expected a whole number 1..1024', file({ limits: { siblings: '8KiB' } })],
-    ['timeouts.request: expected a duration 1ms..1m', file({ timeouts: { request: 2000 } })],
+    ['limits.valueBytes: expected a size 1..64MiB', file({ limits: { valueBytes: '1GiB' } })],
+    [
+      'limits.valueBytes: expected a size 1..64MiB: write a whole number of bytes, KiB, MiB or GiB, not "4MB"',
+      file({ limits: { valueBytes: '4MB' } }),
+    ],
+    [
+      'limits.siblings: expected a whole number 1..1024: write digits without a unit, not "8KiB"',
+      file({ limits: { siblings: '8KiB' } }),
+    ],
+    [
+      'timeouts.request: expected a duration 1ms..1m: write a whole number with the unit ms, s, m, h or d, not "2000"',
+      file({ timeouts: { request: 2000 } }),
+    ],
     ['timeouts.request: expected a duration 1ms..1m', file({ timeouts: { request: '61s' } })],
     ['limits: expected a mapping', file({ limits: null })],
     ['nodes[0]: expected a mapping', file({ nodes: ['n1', NODES[1], NODES[2], NODES[0]] })],

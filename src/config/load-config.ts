@@ -12,6 +12,7 @@ import {
 } from './cluster-config.ts';
 import { crossCheck, dataFolder, defaultData, defaultN, fieldsOf, type Problem } from './config-checks.ts';
 import type { Environment } from './environment.ts';
+import { literalValues } from './literal-values.ts';
 import { withEnvironment } from './merged-settings.ts';
 import { expandProcesses, interleaved } from './processes.ts';
 import { withRaisedDefaults } from './settings.ts';
@@ -25,14 +26,15 @@ export type ParsedConfig =
 /**
  * Loads the configuration from `file`, overridden by environment variables. Without a file, these are the whole
  * configuration. Relative `data` paths start at `folder`, by default that of the file. Errors: {@link FatalError} with
- * exit code 2 and every problem, one per line.
+ * exit code 2 and every problem, one per line. `warn` gets the doubtful values first, since they may cause problems.
  */
 export function loadConfig(
   file: string | undefined,
   folder: string = file === undefined ? process.cwd() : dirname(resolve(file)),
   environment: Environment = process.env,
+  warn?: (warning: Problem) => void,
 ): ClusterConfig {
-  const parsed = parseConfig(file === undefined ? undefined : readText(file), folder, environment);
+  const parsed = parseConfig(file === undefined ? undefined : readText(file), folder, environment, warn);
   if (parsed.kind === 'config') return parsed.config;
   const { problems } = parsed;
   const count = problems.length === 1 ? 'a problem' : `${problems.length} problems`;
@@ -48,9 +50,15 @@ export function nodeOf(config: ClusterConfig, id: string): NodeConfig {
   throw new FatalError(`no node ${id} in the configuration: it has ${ids}`, 2);
 }
 
-export function parseConfig(text: string | undefined, folder: string, environment: Environment = {}): ParsedConfig {
+export function parseConfig(
+  text: string | undefined,
+  folder: string,
+  environment: Environment = {},
+  warn?: (warning: Problem) => void,
+): ParsedConfig {
   const yaml = text === undefined ? {} : parseYaml(text);
   const { raw, problems: misread, blame } = withEnvironment(yaml.raw, environment);
+  for (const warning of literalValues(raw, environment)) warn?.(blame(warning));
   const result = CONFIG_SCHEMA.safeParse(raw);
   const found = [...(result.error?.issues.flatMap(describeIssue) ?? []), ...crossCheck(raw, folder)];
   const problems = yaml.problems ?? [...misread, ...found.map(blame)];

@@ -10,6 +10,10 @@
 const SIZE_UNITS = { GiB: 1024 ** 3, MiB: 1024 ** 2, KiB: 1024, '': 1 } as const;
 const DURATION_UNITS = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000, ms: 1 } as const;
 
+/** For error messages. */
+export const SIZE_FORMS = 'a whole number of bytes, KiB, MiB or GiB';
+export const DURATION_FORMS = 'a whole number with the unit ms, s, m, h or d';
+
 export function parseBytes(text: string): number | undefined {
   return parseUnits(text, SIZE_UNITS);
 }

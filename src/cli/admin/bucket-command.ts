@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import type { EffectiveProperties } from '../../admin/api.ts';
 import type { BucketChanges } from '../../client/bucket.ts';
-import { formatBytes, parseBytes } from '../../config/units.ts';
+import { formatBytes, parseBytes, SIZE_FORMS } from '../../config/units.ts';
 import { FatalError } from '../../contracts/errors.ts';
 import { CONFLICT_NAMES } from '../../core/cluster/bucket-properties.ts';
 import { EXIT, type ExitWith } from '../exit-codes.ts';
@@ -11,7 +11,7 @@ import { say, table } from '../terminal.ts';
 import { type DeleteBucketOptions, deleteBucket } from './delete-bucket.ts';
 
 const rule = expecting('siblings, lww or linearizable', (text) => CONFLICT_NAMES.find((known) => known === text));
-const size = expecting('a size such as 65536 or 64KiB', (text) => parseBytes(text) || undefined);
+const size = expecting(`a size such as 65536 or 64KiB: ${SIZE_FORMS}`, (text) => parseBytes(text) || undefined);
 
 const DEFAULT = 'default';
 

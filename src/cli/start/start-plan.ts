@@ -21,7 +21,7 @@ export interface StartPlan {
  * changes nothing. Errors: {@link FatalError} (2).
  */
 export async function planStart(file: string | undefined, node: string | undefined): Promise<StartPlan> {
-  const { config, isPackaged } = localConfig(file, node);
+  const { config, isPackaged } = localConfig(file, node, (warning) => sayNonBlocking(`warning: ${warning}`));
   for (const name of unknownVariables(process.env, PATHS_OF_VARIABLES))
     sayNonBlocking(`${name} is not a setting, and is ignored`);
   if (isPackaged) {
