@@ -92,9 +92,18 @@ export interface Transport {
   setPeers(peers: ReadonlyMap<NodeId, readonly PeerAddress[]>): void;
   /** Identifies the node at an address. Undefined if none responds, or one of a cluster with another name. */
   identify(address: PeerAddress): Promise<NodeId | undefined>;
+  /** Why the last attempt to reach a peer, or to identify an address, has failed. Undefined if that is not known. */
+  diagnose?(target: NodeId | PeerAddress): Diagnosis | undefined;
   send(to: NodeId, message: Uint8Array): SendOutcome;
   /** Closes all connections after their send queues have been passed to the system. */
   stop(): Promise<void>;
+}
+
+export interface Diagnosis {
+  /** Whether a setting is at fault, so that it does not help to start the peer. */
+  readonly isMisconfigured: boolean;
+  /** The cause and the remedy, as sentences without the last full stop. */
+  readonly advice: string;
 }
 
 export interface PeerAddress {

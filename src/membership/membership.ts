@@ -232,6 +232,12 @@ export class Membership {
     return this.folder.hasFormat(LATEST_FORMAT_FROM.format) ? LATEST_FORMAT_FROM.release : RELEASE_MIN;
   }
 
+  /** The cause and the remedy, if a wrong address or secret keeps this node and the peer apart. */
+  misconfigurationOf(peer: NodeId): string | undefined {
+    const diagnosis = this.peers.diagnose(peer);
+    return diagnosis?.isMisconfigured ? diagnosis.advice : undefined;
+  }
+
   timedOut(peer: NodeId, waitedMs: number): void {
     this.detector.timedOut(peer, this.options.clock.monotonicMs(), waitedMs);
   }

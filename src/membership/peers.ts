@@ -1,12 +1,19 @@
 import type { ClusterConfig } from '../config/cluster-config.ts';
-import { type Clock, isSameAddress, type PeerAddress, sleep, type Transport } from '../contracts/ports.ts';
+import {
+  type Clock,
+  type Diagnosis,
+  isSameAddress,
+  type PeerAddress,
+  sleep,
+  type Transport,
+} from '../contracts/ports.ts';
 import type { Addresses, ClusterState } from '../core/cluster/cluster-state.ts';
 import type { NodeId } from '../core/ids.ts';
 
 export interface PeersDeps {
   readonly self: NodeId;
   readonly config: Pick<ClusterConfig, 'nodes' | 'join'>;
-  readonly transport: Pick<Transport, 'setPeers' | 'identify'>;
+  readonly transport: Pick<Transport, 'setPeers' | 'identify' | 'diagnose'>;
   readonly clock: Clock;
 }
 
@@ -68,6 +75,15 @@ export class Peers {
 
   disconnected(peer: NodeId): void {
     this.connections.delete(peer);
+  }
+
+  /** Why a peer, or an address under `join`, does not respond. Undefined if that is not known. */
+  diagnose(target: NodeId | PeerAddress): Diagnosis | undefined {
+    return this.deps.transport.diagnose?.(target);
+  }
+
+  isConnectedTo(peer: NodeId): boolean {
+    return this.connections.has(peer);
   }
 
   /** Asks periodically which nodes respond at the addresses under `join`, while `isLost`. */

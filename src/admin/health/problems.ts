@@ -61,8 +61,10 @@ const GROUP: ProblemKinds<HealthContext> = {
 };
 
 type JudgedMember = SeenMember & {
-  /** A finding tells why it seems down, silent or stalled. */
+  /** A finding or a misconfiguration tells why it seems down, silent or stalled. */
   readonly isExplained: boolean;
+  /** The cause and the remedy, if it seems down because of a wrong address or secret. */
+  readonly misconfiguration: string | undefined;
   /** The metadata group has the majority that a replacement needs. */
   readonly canReplace: boolean;
 };
@@ -72,6 +74,9 @@ const WITHOUT_MAJORITY =
 
 const ifLost = (id: NodeId, { canReplace }: JudgedMember): string =>
   canReplace ? `If it is lost for good, replace it: \`quorate replace --dead ${id} --with ID\`` : WITHOUT_MAJORITY;
+
+const seemsStopped = ({ seen, misconfiguration }: JudgedMember): boolean =>
+  seen === 'down' && misconfiguration === undefined;
 
 const isUnreachable = ({ seen, member, neededRelease, isExplained }: JudgedMember): boolean =>
   seen === 'down' && !isExplained && member.grant !== 0 && !isRestored(member) && neededRelease === undefined;
@@ -84,8 +89,14 @@ const MEMBERS: ProblemKinds<JudgedMember> = {
     action: (id, { neededRelease }) =>
       `Upgrade ${id} to ${neededRelease} first. If this node cannot serve until then, return it to ${neededRelease}`,
   },
+  misconfigured: {
+    applies: ({ misconfiguration }) => misconfiguration !== undefined,
+    problem: (id) => `${id} is unreachable`,
+    effect: (requests, id, view) => withTransfers(requests, [id], view),
+    action: (_, { misconfiguration = '' }) => misconfiguration,
+  },
   'not-started': {
-    applies: ({ seen, member, neededRelease }) => seen === 'down' && member.grant === 0 && neededRelease === undefined,
+    applies: (one) => seemsStopped(one) && one.member.grant === 0 && one.neededRelease === undefined,
     problem: (id) => `${id} was admitted, but has not started yet`,
     action: (id, { canReplace }) =>
       canReplace
@@ -93,7 +104,7 @@ const MEMBERS: ProblemKinds<JudgedMember> = {
         : `Start ${id}`,
   },
   'not-restored': {
-    applies: ({ seen, member }) => seen === 'down' && isRestored(member),
+    applies: (one) => seemsStopped(one) && isRestored(one.member),
     problem: (id) => `${id} has not started since the cluster was restored`,
     action: (id, one) =>
       `Start ${id}, with the folder that \`quorate restore\` has made for it, or an empty one. ${ifLost(id, one)}`,
@@ -245,11 +256,16 @@ export function findingsOf({ node, membership, members }: HealthContext): Findin
 export function memberProblems(context: HealthContext, view: MembershipView): readonly Problem[] {
   const findings = findingsOf(context);
   const canReplace = hasMajority(context);
-  const judged = remainingOf(context.members).map((one) => ({
-    ...one,
-    isExplained: findings.explains(one),
-    canReplace,
-  }));
+  const judged = remainingOf(context.members).map((one) => {
+    const isDown = one.seen === 'down' && one.neededRelease === undefined;
+    const misconfiguration = isDown ? context.membership.misconfigurationOf(one.member.id) : undefined;
+    return {
+      ...one,
+      isExplained: misconfiguration !== undefined || findings.explains(one),
+      misconfiguration,
+      canReplace,
+    };
+  });
   // A member that is known to run shows that its zone and its machine are not lost.
   const outages = outagesOf(judged.filter(hasServed).map((one) => ({ ...one, isUp: one.isUp || one.isExplained })));
   const others = judged.filter(({ member }) => !outages.some(({ nodes }) => nodes.includes(member.id)));

@@ -247,7 +247,7 @@ function waitAtMember({ self, config, peers, onWaiting }: JoinDeps, replies: rea
 
 /** Why the node cannot join yet, for its status. Undefined if the replies do not tell. */
 function joinProblemIn(
-  { self, config }: JoinDeps,
+  { self, config, peers }: JoinDeps,
   replies: readonly PeerReply[],
   waitingFor: readonly NodeId[],
 ): JoinProblem | undefined {
@@ -258,10 +258,24 @@ function joinProblemIn(
     const problem = `${self} has an empty data folder, and ${node} cannot take it back yet`;
     return { problem, action: `See what \`quorate status --node ${node}\` says` };
   }
-  if (config.join.length > 0 || waitingFor.length === 0) return undefined;
-  const names = waitingFor.join(', ');
-  return { problem: `${self} has an empty data folder, and waits for ${names}`, action: `Start ${names}` };
+  if (config.join.length > 0) {
+    const found = [...config.join, ...peers.ids].map((one) => peers.diagnose(one)).find((one) => one?.isMisconfigured);
+    return found && { problem: `${self} has an empty data folder, and reaches no member`, action: found.advice };
+  }
+  if (waitingFor.length === 0) return undefined;
+  const problem = `${self} has an empty data folder, and waits for ${waitingFor.join(', ')}`;
+  return { problem, action: adviceOn(waitingFor, peers) };
 }
+
+/** Asks to start only nodes that show no sign of life. */
+function adviceOn(awaited: readonly NodeId[], peers: Peers): string {
+  const diagnoses = awaited.map((id) => peers.diagnose(id)?.advice ?? (peers.isConnectedTo(id) ? running(id) : ''));
+  const unknown = awaited.filter((_, index) => diagnoses[index] === '');
+  const start = unknown.length === 0 ? [] : [`Start ${unknown.join(', ')}`];
+  return [...new Set(diagnoses.filter((advice) => advice !== '')), ...start].join('. ');
+}
+
+const running = (id: NodeId): string => `The node ${id} runs: if this lasts, see \`quorate status --node ${id}\``;
 
 function logWaiting(
   { config, peers, logger }: JoinDeps,
@@ -274,7 +288,7 @@ function logWaiting(
     return logger.warn({ action: joinProblem.action }, `an empty data folder: ${joinProblem.problem}`);
   if (join.length === 0) {
     const message = 'an empty data folder: waiting for the other nodes, to create the cluster or to join it';
-    return logger.info({ waitingFor, knowACluster }, message);
+    return logger.info({ waitingFor, knowACluster, action: joinProblem?.action }, message);
   }
   const addresses = join.map(({ host, port }) => `${host}:${port}`);
   const message =

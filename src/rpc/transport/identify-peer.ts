@@ -1,5 +1,6 @@
 import type { Clock, PeerAddress } from '../../contracts/ports.ts';
 import type { NodeId } from '../../core/ids.ts';
+import { NOT_A_HANDSHAKE } from './connection-advice.ts';
 import { encodeFrame, FrameReader } from './frame.ts';
 import { checkReply, encodeHello, HANDSHAKE_BYTES_MAX, type Identity, type RemoteIdentity } from './handshake.ts';
 import { connectToPeer, type DialKey, dialKeysOf, type Encryption } from './peer-encryption.ts';
@@ -60,7 +61,9 @@ function probe(
       ready: () => socket.write(encodeFrame(encodeHello(self, node, 'identify'))),
       rejected: (rejection) => end({ rejection, mayTryOtherKey: true }),
     });
-    socket.on('data', (chunk) => reader.push(chunk));
+    socket.on('data', (chunk) => {
+      if (!reader.push(chunk)) end({ rejection: NOT_A_HANDSHAKE, mayTryOtherKey: false });
+    });
     socket.on('error', () => end(undefined));
     socket.on('close', () => end(undefined));
   });

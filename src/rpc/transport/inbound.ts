@@ -51,6 +51,8 @@ export interface InboundListener {
 /** Errors of a connection that ends because the network is down, not because the other side has closed it. */
 const UNREACHABLE: ReadonlySet<string | undefined> = new Set(['ETIMEDOUT', 'EHOSTUNREACH', 'ENETUNREACH']);
 
+/** A running peer dials again within this time. */
+const REDIAL_MS = 5000;
 const ONLY_ENCRYPTED = 'the cluster is secured: nodes need its secret, and the connecting node does not use it';
 
 /**
@@ -67,6 +69,8 @@ const ONLY_ENCRYPTED = 'the cluster is secured: nodes need its secret, and the c
 export class Inbound {
   private readonly connections = new Map<NodeId, PeerConnection>();
   private readonly handshaking = new Set<PeerConnection>();
+  /** When each peer last dialed without encryption. */
+  private readonly refusedMs = new Map<NodeId, number>();
   private readonly afterReads = new TickQueue();
 
   constructor(
@@ -131,6 +135,12 @@ export class Inbound {
       this.listener.lost(peer);
   }
 
+  /** Whether the peer is connected, or keeps trying without the secret. */
+  hasDialed(peer: NodeId): boolean {
+    const refusedMs = this.refusedMs.get(peer) ?? Number.NEGATIVE_INFINITY;
+    return this.connections.has(peer) || this.context.clock.monotonicMs() - refusedMs < REDIAL_MS;
+  }
+
   keepOnly(mayStay: (peer: NodeId, theirs: AcceptedHello) => boolean): void {
     for (const [peer, connection] of this.connections) {
       if (connection.hello !== undefined && !mayStay(peer, connection.hello)) destroy(connection);
@@ -152,8 +162,11 @@ export class Inbound {
     const { self } = this.context;
     const verdict = checkHello(frame, self, (node) => this.listener.isPeer(node));
     if (verdict.kind === 'garbage') return this.drop(connection, verdict.reason);
-    if (this.context.isSecured && !connection.isEncrypted)
+    if (this.context.isSecured && !connection.isEncrypted) {
+      if (verdict.kind === 'welcome' && this.listener.isPeer(verdict.from))
+        this.refusedMs.set(verdict.from, this.context.clock.monotonicMs());
       return this.reject(connection, { kind: 'refused', reason: ONLY_ENCRYPTED });
+    }
     if (verdict.kind === 'refused') return this.reject(connection, verdict);
     const { runId } = this.connections.get(verdict.from)?.hello ?? verdict;
     const problem = verdict.purpose === 'peer' ? this.listener.guestProblem(verdict.from) : undefined;

@@ -12,6 +12,7 @@ import { jitteredBackoffMs } from '../../core/backoff.ts';
 import { type ClusterIdentity, mayStayConnected } from '../../core/cluster/cluster-identity.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { RpcLimits } from '../limits.ts';
+import { type FailedDial, type Loss, NOT_A_HANDSHAKE } from './connection-advice.ts';
 import { encodeFrame, FrameReader } from './frame.ts';
 import {
   type AcceptedHello,
@@ -36,12 +37,6 @@ export interface TransportContext extends Encryption {
   /** Undefined before the start, and once the transport stops. */
   readonly receiver: TransportReceiver | undefined;
   isGuest(node: NodeId): boolean;
-}
-
-/** Why a connection has ended. `code` is that of the socket's error, or `cluster-found`. */
-interface Loss {
-  readonly reason: string;
-  readonly code?: string | undefined;
 }
 
 /**
@@ -76,8 +71,10 @@ export class Outbound {
   private isClosed = false;
   private loss: Loss | undefined;
   /** Why the addresses that were tried since the last pause have failed. */
-  private losses: readonly Loss[] = [];
+  private losses: readonly (Loss & { readonly address: PeerAddress | undefined })[] = [];
   private reported: string | undefined;
+  /** The most telling failure of the last attempt at all addresses. Undefined once connected. */
+  failure: FailedDial | undefined;
 
   constructor(
     private readonly peer: NodeId,
@@ -127,7 +124,7 @@ export class Outbound {
       ready: () => socket.write(encodeFrame(encodeHello(this.context.self, this.peer, purpose))),
       rejected: (reason) => {
         this.isKeyRejected = true;
-        this.abandon(reason);
+        this.abandon(reason, 'rejected');
       },
     });
     const reader = new FrameReader(HANDSHAKE_BYTES_MAX, (frame) => this.onFrame(socket, frame));
@@ -137,7 +134,7 @@ export class Outbound {
       this.isReached = true;
     });
     socket.on('data', (chunk) => {
-      if (!reader.push(chunk)) this.abandon('the answer is not a handshake');
+      if (!reader.push(chunk)) this.abandon(NOT_A_HANDSHAKE, 'rejected');
     });
     socket.on('end', () => this.abandon('closed by the peer'));
     socket.on('error', ({ message, code }: NodeJS.ErrnoException) => this.abandon(message, code));
@@ -213,7 +210,7 @@ export class Outbound {
     if (this.writer !== undefined) return this.abandon('the peer sent a message on a connection that is not its own');
     const verdict = checkReply(frame, this.context.self, this.peer);
     if (verdict.kind === 'accepted') return this.established(socket, verdict);
-    this.abandon(`${verdict.kind}: ${verdict.reason}`);
+    this.abandon(`${verdict.kind}: ${verdict.reason}`, 'rejected');
     if (verdict.kind === 'refused' && verdict.rejection !== undefined)
       this.context.receiver?.rejected(this.peer, verdict.rejection);
   }
@@ -224,6 +221,7 @@ export class Outbound {
     this.writer = new SocketWriter(socket, this.context.limits.queueBytesMax);
     this.upSinceMs = this.context.clock.monotonicMs();
     this.reported = undefined;
+    this.failure = undefined;
     this.losses = [];
     const runId = Buffer.from(remote.runId).toString('hex');
     const fields = { peer: this.peer, ...this.dialed, version: remote.version, incarnation: runId };
@@ -256,12 +254,14 @@ export class Outbound {
       this.localPath = undefined;
       return this.connect();
     }
-    this.losses = [...this.losses, this.loss ?? { reason: 'closed' }];
+    this.losses = [...this.losses, { reason: 'closed', ...this.loss, address: this.dialed }];
     if (!wasUp) this.addresses.failed(this.dialed);
     if (!wasUp && !this.isClosed && this.losses.length < this.addresses.all.length) return this.dial();
     const { losses } = this;
     const reason = [...new Set(losses.map((loss) => loss.reason))].join('; ');
     this.losses = [];
+    const telling = losses.find(({ code }) => code === 'rejected') ?? losses[0];
+    if (!wasUp) this.failure = telling?.address && { ...telling, address: telling.address };
     if (!this.isClosed) this.timer = clock.after(this.backOffMs(), () => this.dial());
     if (!wasUp && (this.isClosed || reason === this.reported)) return;
     this.reported = reason;

@@ -3,6 +3,7 @@ import { createServer, type Server } from 'node:net';
 import { cannotListen } from '../../contracts/errors.ts';
 import type {
   Clock,
+  Diagnosis,
   Logger,
   PeerAddress,
   PeerKey,
@@ -16,6 +17,7 @@ import { type ClusterIdentity, mayStayConnected } from '../../core/cluster/clust
 import type { NodeId } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
 import { DEFAULT_RPC_LIMITS, type RpcLimits } from '../limits.ts';
+import { diagnoseDial, diagnoseRejection, loopbackAdvice } from './connection-advice.ts';
 import {
   type AcceptedHello,
   encodeHello,
@@ -84,6 +86,9 @@ export class TcpTransport implements Transport, TransportContext, PeerSecurity {
   });
   /** Reasons of nodes that refused to identify themselves, by address. Each is logged once. */
   private readonly rejections = new Map<string, string>();
+  /** Set if this node listens only on loopback by mistake, as it seems until a node of another host reaches it. */
+  private loopbackAdvice: string | undefined;
+  private hasWarnedOfLoopback = false;
   private isDialing = false;
   private stopped: Promise<void> | undefined;
 
@@ -126,6 +131,10 @@ export class TcpTransport implements Transport, TransportContext, PeerSecurity {
     if (this.reachedAt === host || ALL_ADDRESSES.has(host)) await this.listenLocally(address);
     this.server.on('error', (error) => this.logger.error({ reason: error.message }, 'accepting connections failed'));
     this.logger.info({ host, port: this.port }, 'listening for peers');
+    const bound = this.server.address();
+    if (typeof bound === 'object' && bound !== null && this.reachedAt === host)
+      this.loopbackAdvice = loopbackAdvice(this.self.node, host, bound.address);
+    this.warnOfLoopback();
     this.isDialing = this.stopped === undefined;
     if (!this.isDialing) this.localServer?.close();
     for (const peer of this.outbound.values()) peer.dial();
@@ -180,16 +189,41 @@ export class TcpTransport implements Transport, TransportContext, PeerSecurity {
       else if (node !== this.self.node) this.dial(node, addresses);
     }
     this.inbound.keepOnly((node) => this.outbound.has(node));
+    this.warnOfLoopback();
   }
 
   async identify(address: PeerAddress): Promise<NodeId | undefined> {
+    const at = `${address.host}:${address.port}`;
+    let isRejected = false;
     const rejected = (reason: string): void => {
-      const at = `${address.host}:${address.port}`;
+      isRejected = true;
       if (this.rejections.get(at) !== reason) this.logger.warn({ ...address, reason }, 'refused by the remote node');
       this.rejections.set(at, reason);
     };
     const there = await identifyPeer(address, undefined, this, this.limits.handshakeMs, rejected);
+    if (!isRejected) this.rejections.delete(at);
     return there === 'silent' ? undefined : there?.from;
+  }
+
+  diagnose(target: NodeId | PeerAddress): Diagnosis | undefined {
+    if (typeof target !== 'string') {
+      const reason = this.rejections.get(`${target.host}:${target.port}`);
+      return reason === undefined ? undefined : diagnoseRejection(target, reason);
+    }
+    const peer = this.outbound.get(target);
+    const found = peer?.failure && diagnoseDial(target, peer.failure, this.inbound.hasDialed(target));
+    if (found?.isMisconfigured || this.loopbackAdvice === undefined || !this.isElsewhere(peer)) return found;
+    return { isMisconfigured: true, advice: this.loopbackAdvice };
+  }
+
+  private isElsewhere(peer: Outbound | undefined): boolean {
+    return peer?.addresses.all.some(({ host }) => host !== this.reachedAt) === true;
+  }
+
+  private warnOfLoopback(): void {
+    if (this.loopbackAdvice === undefined || this.hasWarnedOfLoopback) return;
+    this.hasWarnedOfLoopback = [...this.outbound.values()].some((peer) => this.isElsewhere(peer));
+    if (this.hasWarnedOfLoopback) this.logger.warn({ action: this.loopbackAdvice }, 'listening only on loopback');
   }
 
   send(to: NodeId, message: Uint8Array): SendOutcome {
@@ -217,6 +251,7 @@ export class TcpTransport implements Transport, TransportContext, PeerSecurity {
   }
 
   private onInbound(hello: AcceptedHello, isEncrypted: boolean): void {
+    if (hello.address.host !== this.reachedAt) this.loopbackAdvice = undefined;
     const known = this.outbound.get(hello.from);
     if (known !== undefined) return known.onInbound(hello, isEncrypted);
     this.guests.add(hello.from);
