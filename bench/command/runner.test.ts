@@ -72,3 +72,17 @@ it('compares the first store with the same load on other stores', async () => {
   const series = await runner.run([side('a'), other, { ...other, connections: 1 }]);
   expect(series.map(({ ratios }) => ratios?.map(({ to }) => to))).toEqual([['other, b'], [], []]);
 });
+
+it('keeps only the finished rounds when it is interrupted', async () => {
+  let turns = 0;
+  let kept: readonly string[] = [];
+  const around = async (turn: () => Promise<void>): Promise<void> => {
+    await turn();
+    // The first turn of the second round.
+    if (++turns !== 3) return;
+    runner.keepFinishedRounds();
+    kept = roundsKept();
+  };
+  await runner.run([{ ...side('a'), around }, side('b')]);
+  expect(kept).toEqual(['a: 1', 'b: 1']);
+});

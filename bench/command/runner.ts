@@ -7,6 +7,7 @@ import type { Costs, Section, Series, TargetInfo } from '../report/bench-report.
 import { liveLine } from '../report/progress.ts';
 import { count, percent } from '../report/units.ts';
 import { ratioOf, sum } from '../statistics.ts';
+import { onInterrupt, reportSeries } from './interruption.ts';
 import { batchRates, deviationsOf, orderOf, settingOf, summaryOf, type Turn } from './rounds.ts';
 import { type Target, toldApart } from './target.ts';
 
@@ -74,10 +75,22 @@ export function estimateS(options: RunnerOptions, { sides = 0, stores = 1, warmu
   return stores * START_S + requests / USUAL_PER_S + sides * (seconds * repetitions + (warmup ?? REHEARSAL_S));
 }
 
-/** Uses a runner that shows its progress, and stops its targets in the end. */
-export function withRunner<T>(options: RunnerOptions, use: (runner: Runner) => Promise<T>): Promise<T> {
+/**
+ * Uses a runner that shows its progress, and stops its targets in the end. After Ctrl-C, its finished rounds are printed,
+ * and written to the file `json`.
+ */
+export function withRunner<T>(
+  options: RunnerOptions & { readonly json?: string | undefined },
+  use: (runner: Runner) => Promise<T>,
+): Promise<T> {
   const runner = new Runner(options, liveLine);
-  return runner.scope(() => use(runner)).finally(() => liveLine(''));
+  const stopListening = onInterrupt(runner, (failure) => reportSeries(runner.series, failure, options.json));
+  return runner
+    .scope(() => use(runner))
+    .finally(() => {
+      stopListening();
+      liveLine('');
+    });
 }
 
 /** Measures sides against each other, and keeps the results, even if a later measurement fails. */
@@ -90,6 +103,8 @@ export class Runner {
   private readonly opened: Target[] = [];
   private readonly deferred: (() => Promise<void>)[] = [];
   private readonly warm = new Set<string>();
+  /** The sides that are being measured, as they were at the end of the last round. */
+  private finished: readonly Entry[] = [];
 
   constructor(
     readonly options: RunnerOptions,
@@ -139,12 +154,22 @@ export class Runner {
     try {
       await this.warmUp(entries, pace);
       await rehearse(entries, pace);
-      for (let round = 0; round < pace.repetitions; round++) await this.round(entries, pace, round);
+      for (let round = 0; round < pace.repetitions; round++) {
+        await this.round(entries, pace, round);
+        this.finished = entries.map((entry) => ({ ...entry, rounds: [...entry.rounds], turns: [...entry.turns] }));
+      }
     } finally {
+      this.finished = [];
       for (const { generator } of entries) generator.disconnect();
       this.keep(entries.filter(({ rounds }) => rounds.length > 0));
     }
     return this.series.slice(first);
+  }
+
+  /** Adds the finished rounds of the current measurement to {@link series}, for a process that is about to end. */
+  keepFinishedRounds(): void {
+    this.keep(this.finished);
+    this.finished = [];
   }
 
   /** Lets only sides with the same mix take turns, so that reads do not pay for the deferred work of writes. */

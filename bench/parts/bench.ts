@@ -1,6 +1,7 @@
-import { writeFile } from 'node:fs/promises';
+import { writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { messageOf } from '../../src/contracts/errors.ts';
+import { onInterrupt } from '../command/interruption.ts';
 import type { BenchOptions } from '../command/options.ts';
 import { Runner } from '../command/runner.ts';
 import type { BenchReport, TargetInfo } from '../report/bench-report.ts';
@@ -8,7 +9,7 @@ import { checkMachine } from '../report/machine.ts';
 import { newOrigin } from '../report/origin.ts';
 import { htmlReport } from '../report/page.ts';
 import { announce, liveLine } from '../report/progress.ts';
-import { expectWritable, writeReport } from '../report/report-file.ts';
+import { expectWritable, jsonReport, writeReport } from '../report/report-file.ts';
 import { formatReport, formatSummary } from '../report/terminal.ts';
 import { expectValid, tallyOf } from '../report/validity.ts';
 import { partsTakeS, runParts } from './parts.ts';
@@ -20,10 +21,7 @@ export async function bench(options: BenchOptions): Promise<void> {
   announce(partsTakeS(options), options.quick ? '' : 'For a short table within a minute, use --quick.');
   const report = await benchReport(options).finally(() => liveLine(''));
   if (report.failure === undefined) {
-    const format = options.quick && !options.part.includes('workload') ? formatSummary : formatReport;
-    process.stdout.write(format(report));
-    if (json !== undefined) await writeReport(json, report);
-    if (html !== undefined) await writeFile(html, htmlReport(report));
+    publish(report, options);
     return expectValid(report.series.map(tallyOf));
   }
   // Hours of measurements are not lost because the last of them could not be made.
@@ -40,13 +38,12 @@ async function benchReport(options: BenchOptions): Promise<BenchReport> {
   const elapsedS = (): number => Math.round((performance.now() - startMs) / 1000);
   const runner: Runner = new Runner(options, liveLine);
   const where = await checkMachine(url.length === 0 ? (data ?? tmpdir()) : undefined);
-  const failure = await runParts(runner, options).then(() => undefined, messageOf);
   // Nothing that is flushed to memory outlives a power cut.
   const inMemory = (target: TargetInfo): TargetInfo =>
     where.isDiskInMemory && target.isOwn && target.store === 'quorate'
       ? { ...target, durability: `${target.durability}, to a disk in memory` }
       : target;
-  return {
+  const reportOf = (failure: string | undefined): BenchReport => ({
     ...origin,
     tookS: elapsedS(),
     machine: where,
@@ -57,5 +54,18 @@ async function benchReport(options: BenchOptions): Promise<BenchReport> {
     targets: [...runner.targets.values()].map(inMemory),
     series: runner.series,
     costs: runner.costs,
-  };
+  });
+  const stopListening = onInterrupt(runner, (failure) => publish(reportOf(failure), options));
+  return reportOf(
+    await runParts(runner, options)
+      .then(() => undefined, messageOf)
+      .finally(stopListening),
+  );
+}
+
+function publish(report: BenchReport, { quick, part, json, html }: BenchOptions): void {
+  const isBrief = quick && !part.includes('workload') && report.failure === undefined;
+  process.stdout.write((isBrief ? formatSummary : formatReport)(report));
+  if (json !== undefined) writeFileSync(json, jsonReport(report));
+  if (html !== undefined) writeFileSync(html, htmlReport(report));
 }

@@ -9,6 +9,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { BenchReport, Section } from '../../../bench/report/bench-report.ts';
 import { isBusy } from '../../../bench/report/method.ts';
 import { readReport } from '../../../bench/report/report-file.ts';
+import { LocalCluster } from '../../../src/testing/local-cluster.ts';
 import { eventually } from '../../support/eventually.ts';
 import { freePort } from '../../support/tcp-cluster.ts';
 import { sharedCluster } from '../support/shared-cluster.ts';
@@ -182,6 +183,25 @@ describe('the benchmark', () => {
     program.child.kill(signal);
     expect(await program.ended()).toMatchObject({ code, stderr: '' });
     expect(readdirSync(data)).toEqual([]);
+  });
+
+  it('prints and writes the finished rounds when it is interrupted', async () => {
+    const cluster = await LocalCluster.start({ nodes: 1 });
+    await cluster.during(async () => {
+      const [json, html] = [join(folder, 'interrupted.json'), join(folder, 'interrupted.html')];
+      const load = ['--reads', '0', '--keys', '1', '--connections', '1', '--warmup', '0', '--seconds', '0.2'];
+      const output = ['--repetitions', '100', '--json', json, '--html', html];
+      const program = new BenchProgram('src/main.js', ['bench', '--url', cluster.url('n1'), ...load, ...output]);
+      await program.until(/round (?:[2-9]|\d\d) of 100/);
+      program.child.kill('SIGINT');
+      expect(await program.ended()).toMatchObject({ code: 130, stderr: '' });
+      expect(program.stdout).toMatch(/ENDED EARLY: interrupted.*ops\/s.*bucket bench/s);
+      expect(await readReport(json)).toMatchObject({
+        failure: expect.stringContaining('SIGINT'),
+        series: { length: 1 },
+      });
+      expect(readFileSync(html, 'utf8')).toContain('interrupted by SIGINT');
+    });
   });
 
   it.each([
