@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type { BatchOptions } from '../../client/call-options.ts';
 import { ClientError, hasCode } from '../../client/client-error.ts';
 import { isOfLinearizable } from '../../client/conditions.ts';
+import type { BatchItem } from '../../client/many-keys/batch.ts';
 import { BULK_TIMEOUT_MS, BulkRetries, bulkWriteR, TRANSIENT } from '../../client/many-keys/bulk-retries.ts';
 import { checkComplete } from '../../client/many-keys/listing.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
@@ -255,12 +256,20 @@ export class KeyWriter {
       ? merged.operation
       : CRDT_RULES[merged.type].replace({ ...merged.operation }, current);
     const { ttl, expires } = merged;
-    const options = { ...this.options, ttl, expires, context, idempotencyKey: randomUUID() };
-    const operate = () => this.client.merged(merged.type, this.bucket, key).operate(operation, options);
+    const fields = { ttl, expires, context, idempotencyKey: randomUUID() };
+    const operate = () =>
+      this.client.merged(merged.type, this.bucket, key).operate(operation, { ...this.options, ...fields });
     // Reads of a linearizable bucket have no causal context. It rejects sets and maps, so its value must not be deleted.
     if (!isRecreated || !context) return () => [operate()];
     await this.remember(key);
-    return () => [this.remove(key, context), operate()];
+    const update = { op: 'update', key, type: merged.type, operation, ...fields } as const;
+    return () => [this.inOneBatch([{ op: 'delete', key, context, writeR: this.r }, update])];
+  }
+
+  /** A batch is sent as MessagePack, in which an operation fits even if its JSON is larger than a request. */
+  private async inOneBatch(items: readonly BatchItem[]): Promise<void> {
+    for (const result of await this.client.batch(this.bucket, items, this.options))
+      if (result.kind === 'failed') throw result.error;
   }
 
   private find({ key }: DumpedKey, r = this.r): Promise<ReadResult> {
