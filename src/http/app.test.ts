@@ -103,7 +103,7 @@ describe('a response', () => {
     await http.request('GET', '/v1/kv/b/k?r=x');
     await http.request('GET', '/v1/changes/b?r=x');
     const { text } = await http.request('GET', '/metrics');
-    expect(text.match(/^quorate_http_(data_)?errors_total.*/gm)).toEqual([
+    expect(text.match(/^quorate_http_(data_)?errors_total.* [1-9]\d*$/gm)).toEqual([
       'quorate_http_errors_total{code="bad-parameter"} 3',
       'quorate_http_data_errors_total{code="bad-parameter"} 2',
     ]);

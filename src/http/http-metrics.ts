@@ -1,5 +1,5 @@
 import { Histogram, type Registry } from 'prom-client';
-import type { ErrorCode } from '../contracts/errors.ts';
+import { ERROR_CODES, type ErrorCode } from '../contracts/errors.ts';
 import { liveCounter, liveGauge } from '../system/live-metrics.ts';
 import { type Area, isDataArea } from './request/request-target.ts';
 
@@ -29,7 +29,8 @@ export class HttpMetrics {
   /** By method, then by status. */
   private readonly requests = new Float64Array(METHODS.length * STATUSES);
   private readonly errors = new Map<ErrorCode, number>();
-  private readonly dataErrors = new Map<ErrorCode, number>();
+  /** Every code begins at 0: Prometheus sees no increase in a series that appears with its first errors. */
+  private readonly dataErrors = new Map<ErrorCode, number>(ERROR_CODES.map((code) => [code, 0]));
   private readonly latencies: readonly Latency[] = METHODS.map(() => ({
     buckets: new Float64Array(BOUNDS_S.length + 1),
     sumS: 0,
