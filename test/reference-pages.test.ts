@@ -34,7 +34,7 @@ it('docs/reference/metrics.md has every metric with its help text', async () => 
     );
   await isPage('metrics', [
     '# Metrics',
-    '`GET /metrics` returns these metrics. [Monitoring](../monitoring.md#metrics) lists those that need an alert. Those that end in `_total` are counters, which begin at 0 with each start. Metrics that begin with `process_` and `nodejs_` come from [prom-client](https://github.com/siimon/prom-client).',
+    '`GET /metrics` returns these metrics. [Monitoring](../monitoring.md#metrics) has alerts for them. Those that end in `_total` are counters, which begin at 0 with each start. Metrics that begin with `process_` and `nodejs_` come from [prom-client](https://github.com/siimon/prom-client).',
     tableOf(false),
     '## Deprecated',
     tableOf(true),

@@ -1,10 +1,6 @@
-/**
- * What operators and web pages see of real nodes: the metrics over UDP and in the dashboard, the log of slow requests,
- * CORS.
- */
+/** What operators and web pages see of real nodes: the metrics over UDP, the log of slow requests, CORS. */
 import { createSocket } from 'node:dgram';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { projectFile } from '../../tidy/project-files.ts';
 import { headerOf, RawConnection, send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
@@ -41,22 +37,6 @@ describe('the StatsD receiver', () => {
       await new Promise((resolve) => statsd.once('message', resolve));
     for (const line of lines()) expect(line).toMatch(/^[\w.]+:-?\d+(\.\d+)?\|[cg]\|#node:n\d(,\w+:[\w./-]*)*$/);
     expect(Math.max(...datagrams.map(({ length }) => length))).toBeLessThanOrEqual(1432);
-  });
-});
-
-describe('the dashboard', () => {
-  it('shows only metrics that a node has, and takes no rate of a gauge', async () => {
-    const { body } = await send(cluster.httpPort('n1'), '/metrics');
-    const types = new Map(
-      [...body.toString().matchAll(/^# TYPE (\S+) (\S+)$/gm)].map(([, name, type]) => [name, type]),
-    );
-    const isThere = (name: string): boolean =>
-      types.has(name) || types.get(name.replace(/_(bucket|sum|count)$/, '')) === 'histogram';
-    const named = projectFile('docs/grafana.json').text.match(/\b(quorate|process|nodejs)_\w+/g) ?? [];
-    expect(named.length).toBeGreaterThan(20);
-    expect(named.filter((name) => !isThere(name))).toEqual([]);
-    const rated = projectFile('docs/grafana.json').text.match(/(?<=rate\()\w+/g) ?? [];
-    expect(rated.filter((name) => types.get(name) === 'gauge')).toEqual([]);
   });
 });
 

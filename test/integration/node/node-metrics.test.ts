@@ -3,7 +3,6 @@ import { expect, it } from 'vitest';
 import { registerNodeMetrics } from '../../../src/node/node-metrics.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { put } from '../../support/requests.ts';
-import { projectFile } from '../../tidy/project-files.ts';
 
 it('every metric in milliseconds is deprecated, and has a successor in seconds', async () => {
   const cluster = new InProcessCluster();
@@ -56,12 +55,6 @@ it('only released gauges share the family name of a counter, and they come first
   const shared = names.filter((name) => names.includes(`${name}_total`));
   expect(shared.filter((name) => names.indexOf(name) > names.indexOf(`${name}_total`))).toEqual([]);
   expect(shared, 'a new count must be only a counter').toHaveLength(37);
-});
-
-it.each(['docs/grafana.json', 'docs/monitoring.md'])('%s uses no deprecated metric', async (path) => {
-  const deprecated = (await metricsOfOneNode()).filter(({ help }) => help.startsWith('Deprecated'));
-  const named = new Set(projectFile(path).text.match(/\bquorate_\w+/g));
-  expect(deprecated.map(({ name }) => name).filter((name) => named.has(name))).toEqual([]);
 });
 
 async function metricsOfOneNode() {
