@@ -145,6 +145,9 @@ export async function haveFewerCopies(simulation: Simulation, asked: Machine): P
   const before = node?.membership.view?.state;
   if (node === undefined || before === undefined || before.n < 2 || before.target !== undefined)
     return tally.note('a change to fewer copies was left out');
+  // The last copy could be one with damage that nobody has noticed yet. Nothing could restore it.
+  if (before.n === 2 && simulation.faults.rotting.remaining() !== undefined)
+    return tally.note('a change to fewer copies was left out');
   const { api, membership } = node;
   const serves = ({ id }: Member): boolean => {
     const machine = simulation.machines.find((one) => one.id === id);
