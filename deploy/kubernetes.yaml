@@ -1,4 +1,4 @@
-# Three nodes in Kubernetes. README.md in this folder says what to prepare and how to grow.
+# Three nodes in Kubernetes. Set the image and the number of pods in kustomization.yaml, and see README.md.
 
 # The addresses at which nodes and programs reach each node: quorate-0.quorate, quorate-1.quorate, ...
 apiVersion: v1
@@ -159,7 +159,10 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /opt/quorate/data }
             - { name: secret, mountPath: /run/secrets/quorate, readOnly: true }
+            - { name: tmp, mountPath: /tmp }
       volumes:
+        # For commands such as `quorate dump --csv`. The node does not use it.
+        - { name: tmp, emptyDir: {} }
         - name: secret
           secret: { secretName: quorate, defaultMode: 0440 }
   volumeClaimTemplates:

@@ -194,6 +194,20 @@ describe('kubernetes.yaml', () => {
     }
   });
 
+  it('has a folder for the temporary files of commands', () => {
+    const { name } = container.volumeMounts.find(({ mountPath }: Manifest) => mountPath === '/tmp');
+    expect(pod.volumes).toContainEqual({ name, emptyDir: {} });
+  });
+
+  it('gets its image and number of pods from kustomization.yaml, as does the backup job', () => {
+    const { resources, images, replicas } = parse(projectFile('deploy/kustomization.yaml').text);
+    expect(resources).toEqual(['kubernetes.yaml']);
+    expect(replicas).toEqual([{ name: metadata.name, count: set.replicas }]);
+    const job = manifestsIn('deploy/kubernetes-backup.yaml').find(({ kind }) => kind === 'CronJob');
+    const [backup] = job.spec.jobTemplate.spec.template.spec.containers;
+    expect([container.image, backup.image]).toEqual([images[0].name, images[0].name]);
+  });
+
   it('selects its own pods everywhere', () => {
     const { labels } = set.template.metadata;
     const selectors = [

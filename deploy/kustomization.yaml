@@ -1,0 +1,16 @@
+# Your settings for Kubernetes: `kubectl apply -k deploy`. Keep this file when you upgrade the others.
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+resources:
+  - kubernetes.yaml
+  # For a backup every night, change TELL in this file, and add it:
+  # - kubernetes-backup.yaml
+images:
+  # For the nodes and for the backup job.
+  - name: quorate
+    newName: quorate
+    newTag: latest
+replicas:
+  # Never lower it before the last pod has left the cluster: see README.md.
+  - name: quorate
+    count: 3
