@@ -2,7 +2,8 @@
 # Replaces the outdated pods of kubernetes.yaml, one at a time. Run it after `kubectl apply` or `kubectl rollout restart`.
 # `kubectl rollout status` does not work with the strategy OnDelete: wait for this script instead.
 # It evicts pods instead of deleting them, so Kubernetes refuses any step that would exceed the disruption budget.
-# Arguments are passed to kubectl, such as `--namespace NAME`. Exits with 1 if it cannot replace a pod for PATIENCE seconds.
+# Arguments are passed to kubectl, such as `--namespace NAME`. Exits with 1 if it cannot replace a pod for PATIENCE seconds,
+# or if the StatefulSet has too few replicas for the cluster's members.
 set -eu
 
 patience=${PATIENCE:-1800}
@@ -10,6 +11,25 @@ fields='{.metadata.namespace},{.metadata.generation},{.status.observedGeneration
 readiness='{range .items[*]}{.metadata.name},{.metadata.deletionTimestamp},{.status.conditions[?(@.type=="Ready")].status} {end}'
 deadline=$(($(date +%s) + patience))
 refusal=
+# Runs in a pod, and prints the pod of each member.
+member_pods='quorate status --json | node -e "
+  for (const { state, host } of JSON.parse(fs.readFileSync(0)).members)
+    if (state !== \"waiting\" && state !== \"down\") console.log(host.split(\".\")[0])"'
+
+# Exits if a member has no pod. Kubernetes does not miss such a pod, so the disruption budget would let another one stop.
+# Fails if no pod can name the members.
+check_members() {
+  for asked in $(kubectl "$@" get pods -l app=quorate -o name); do
+    members=$(kubectl "$@" exec "$asked" -- sh -c "$member_pods" 2> /dev/null) || continue
+    missing=$(echo "$members" | sort -u | awk -F - -v replicas="$replicas" '/^quorate-[0-9]+$/ && $2 >= replicas + 0' | xargs)
+    [ -n "$missing" ] || return 0
+    echo "the StatefulSet has $replicas replicas, so these members have no pod: $missing." \
+      "Raise \`count\` in kustomization.yaml, and apply it. To shrink, let a member leave first" >&2
+    exit 1
+  done
+  refusal='No pod can name the members.'
+  return 1
+}
 
 while [ "$(date +%s)" -lt "$deadline" ]; do
   state=$(kubectl "$@" get statefulset quorate -o jsonpath="$fields")
@@ -18,14 +38,16 @@ $state
 END
   if [ "$generation" = "$observed" ]; then
     outdated=$(kubectl "$@" get pods -l "app=quorate,controller-revision-hash,controller-revision-hash!=$revision" -o jsonpath="$readiness")
-    if [ -z "$outdated" ] && [ "$available" = "$replicas" ]; then
+    is_complete=
+    if [ "${available:-0}" -ge "$replicas" ] && check_members "$@"; then is_complete=yes; fi
+    if [ -z "$outdated" ] && [ -n "$is_complete" ]; then
       echo "all $replicas pods are up to date"
       exit 0
     fi
     for entry in $outdated; do
       case $entry in
         # A pod that serves is stopped only when all have been ready for minReadySeconds.
-        *,,True) [ "$available" = "$replicas" ] || continue ;;
+        *,,True) [ -n "$is_complete" ] || continue ;;
         *,,*) ;;
         # This pod is still stopping.
         *) break ;;

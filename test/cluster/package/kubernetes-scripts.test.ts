@@ -1,0 +1,132 @@
+/** The scripts for Kubernetes, with a stand-in for `kubectl`, and the real program and backups. */
+import { spawnSync } from 'node:child_process';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { freePorts } from '../../../src/testing/free-ports.ts';
+import { RealCluster } from '../support/real-cluster.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'quorate-kubernetes-'));
+const env = { ...process.env, KUBERNETES: folder, PATH: `${folder}:${process.env.PATH}`, PATIENCE: '60' };
+const PROGRAMS = { kubectl: 'test/support/fake-kubectl.mjs', quorate: 'dist/src/main.js' };
+for (const [name, file] of Object.entries(PROGRAMS))
+  writeFileSync(join(folder, name), `#!/bin/sh\nexec '${process.execPath}' '${resolve(file)}' "$@"\n`, { mode: 0o755 });
+afterAll(() => rmSync(folder, { recursive: true }));
+
+const setState = (state: object) => writeFileSync(join(folder, 'state.json'), JSON.stringify(state));
+const run = (program: string, ...args: string[]) => spawnSync(program, args, { env, encoding: 'utf8' });
+const script = (name: string, ...args: string[]) => run('sh', `deploy/kubernetes-${name}.sh`, ...args);
+const podsUpTo = (count: number) => Array.from({ length: count }, (_, i) => `quorate-${i}`);
+
+describe('kubernetes-rollout.sh', () => {
+  const members = (...states: string[]) => states.map((state, i) => ({ state, host: `quorate-${i}.quorate` }));
+  const three = { replicas: 3, pods: podsUpTo(3) };
+
+  it.each([[[]], [['quorate-0']]])('fails if members have no pod, and replaces none of %j', (outdated) => {
+    setState({ ...three, outdated, members: members('active', 'active', 'active', 'active', 'leaving') });
+    const { status, stdout, stderr } = script('rollout');
+    expect([status, stdout]).toEqual([1, '']);
+    expect(stderr).toContain('has 3 replicas, so these members have no pod: quorate-3 quorate-4');
+  });
+
+  it('needs no pod for a node that waits or was replaced', () => {
+    setState({ ...three, outdated: ['quorate-1'], members: members('active', 'active', 'active', 'waiting', 'down') });
+    expect(script('rollout')).toMatchObject({ status: 0, stdout: 'replacing quorate-1\nall 3 pods are up to date\n' });
+  });
+});
+
+describe('with backups of two nodes', () => {
+  const [EARLIER, LATEST] = ['2027-01-01T03-00-00', '2027-01-02T03-00-00'];
+  const claim = (...path: string[]) => join(folder, 'claims', ...path);
+  const ids = podsUpTo(2);
+  const config = join(folder, 'cluster.yaml');
+  let cluster: RealCluster;
+
+  function quorate(...args: string[]): string {
+    const { status, stdout, stderr } = run('quorate', ...args, '--config', config);
+    expect(status, stderr).toBe(0);
+    return stdout;
+  }
+
+  async function whileRunning<Result>(work: () => Result): Promise<Result> {
+    const program = cluster.run(['start', '--config', config]);
+    for (const id of ids) await cluster.says(program, new RegExp(`^ready ${id} `, 'm'));
+    const result = work();
+    program.child.kill('SIGTERM');
+    await cluster.end(program);
+    return result;
+  }
+
+  const restoredValue = () => whileRunning(() => quorate('get', 'notes', 'day'));
+  const folders = (pod: string) => readdirSync(claim(`data-${pod}`));
+
+  beforeAll(async () => {
+    cluster = await RealCluster.create();
+    const ports = [...(await freePorts(4))];
+    const nodes = ids.map((id) => {
+      return { id, host: '127.0.0.1', http: ports.pop(), rpc: ports.pop(), data: claim(`data-${id}`, id) };
+    });
+    writeFileSync(config, JSON.stringify({ cluster: 'main', replication: { n: 2 }, partitions: 4, nodes }));
+    await whileRunning(() => {
+      for (const name of [EARLIER, LATEST]) {
+        quorate('put', 'notes', 'day', name);
+        for (const id of ids) quorate('backup', claim('quorate-backups', name, id), '--node', id);
+      }
+    });
+    cpSync(claim('quorate-backups', EARLIER), claim('quorate-backups', '2027-01-03T03-00-00.partial'), {
+      recursive: true,
+    });
+    cpSync(claim(), join(folder, 'saved'), { recursive: true });
+  });
+  afterAll(() => cluster.remove());
+  beforeEach(() => {
+    rmSync(claim(), { recursive: true });
+    cpSync(join(folder, 'saved'), claim(), { recursive: true });
+    setState({ replicas: 0, pods: [] });
+  });
+
+  it.each([
+    ['restore', '--overwrite', { replicas: 2, pods: [] }],
+    ['restore', '--overwrite', { replicas: 0, pods: ['quorate-1'] }],
+    ['recover', 'quorate-1', { replicas: 2, pods: ids }],
+  ])('kubernetes-%s.sh %s refuses with %j', (name, argument, state) => {
+    setState(state);
+    expect(script(name, argument)).toMatchObject({ status: 1, stderr: expect.stringContaining('must be stopped') });
+  });
+
+  it('a restore deletes nothing unless it is told to, and the backup is readable', () => {
+    const stateFile = (...top: string[]) => claim(...top, 'quorate-1', 'state', 'state.mdb');
+    const before = readFileSync(stateFile('data-quorate-1'));
+    expect(script('restore').stderr).toContain('data-quorate-0 holds data, and nothing was changed');
+    expect(script('restore', '--overwrite', '--backup', 'latest').stderr).toContain(`expected one of ${EARLIER}`);
+    writeFileSync(stateFile('quorate-backups', LATEST), 'cut short');
+    expect(script('restore', '--overwrite').status).toBe(1);
+    expect(readFileSync(stateFile('data-quorate-1')).equals(before)).toBe(true);
+    expect(existsSync(join(folder, 'helpers'))).toBe(false);
+  });
+
+  it('a restore takes the latest complete backup, and creates missing claims', async () => {
+    for (const id of ids) rmSync(claim(`data-${id}`), { recursive: true });
+    mkdirSync(claim('data-quorate-0', 'lost+found'), { recursive: true });
+    const { status, stdout, stderr } = script('restore');
+    expect(status, stderr).toBe(0);
+    expect(stdout).toContain('set `count` in kustomization.yaml to 2');
+    expect(existsSync(claim('quorate-backups', 'restored'))).toBe(false);
+    expect(await restoredValue()).toBe(LATEST);
+  });
+
+  it('a restore of a named backup also empties the claims of pods that have joined since', async () => {
+    mkdirSync(claim('data-quorate-10', 'quorate-10'), { recursive: true });
+    expect(script('restore', '--backup', EARLIER, '--overwrite').status).toBe(0);
+    expect([...ids, 'quorate-10'].map(folders)).toEqual([['quorate-0'], ['quorate-1'], []]);
+    expect(await restoredValue()).toBe(EARLIER);
+  });
+
+  it('a recovery lets a cluster start that has lost the other volume', async () => {
+    rmSync(claim('data-quorate-0'), { recursive: true });
+    const { status, stderr } = script('recover', 'quorate-1', '--yes');
+    expect(status, stderr).toBe(0);
+    expect(await restoredValue()).toBe(LATEST);
+  });
+});
