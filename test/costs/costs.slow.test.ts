@@ -1,7 +1,7 @@
 /** `npm run costs -- 3 9` prints the current figures. Lower a limit whenever its figure has fallen. */
 
 import { beforeAll, describe, expect, it } from 'vitest';
-import { type Costs, countCosts } from './count-costs.ts';
+import { type Costs, countCalls, countCosts } from './count-costs.ts';
 
 type ByNodes<Limit> = Readonly<Record<3 | 9, Readonly<Record<string, Limit>>>>;
 type RequestLimit = readonly [messages: number, frames: number, bytes: number, flushes: number];
@@ -47,6 +47,13 @@ const IDLE_LIMITS: ByNodes<readonly [frames: number, bytes: number]> = {
   9: { heartbeat: [26.4, 994], raft: [5.9, 340], unchanged: [5.3, 87] },
 };
 
+const CALL_LIMITS: Readonly<Record<string, readonly [lookups: number, checksums: number, clockReads: number]>> = {
+  'PUT, new key': [6.2, 7.1, 33.1],
+  'PUT, stored key': [5, 17, 33.2],
+  'batch item, new key': [6.2, 7.2, 31.1],
+  'batch item, stored key': [5, 17, 31.1],
+};
+
 /** Limits are rounded, ids vary in length, and one more heartbeat may fall into the idle period. */
 const TOLERANCE = 1.04;
 
@@ -54,6 +61,12 @@ function expectWithin(what: string, figures: Readonly<Record<string, number>>, l
   for (const [i, [unit, figure]] of Object.entries(figures).entries())
     expect.soft(figure, `${what}: ${unit}`).toBeLessThanOrEqual((limits[i] ?? 0) * TOLERANCE);
 }
+
+it('no write takes more lookups, checksums or reads of the clock than its limit', async () => {
+  const calls = await countCalls();
+  expect([...calls.keys()]).toEqual(Object.keys(CALL_LIMITS));
+  for (const [name, figures] of calls) expectWithin(name, { ...figures }, CALL_LIMITS[name]);
+});
 
 describe.each([3, 9] as const)('with %i nodes', (nodes) => {
   let costs: Costs;

@@ -3,9 +3,10 @@
 import type { KeyApi, WriteRequest } from '../../src/coordinator/api.ts';
 import { nodeId } from '../../src/core/ids.ts';
 import { memoized } from '../../src/core/memoized.ts';
+import { STORE_LIMITS } from '../../src/storage/store-options.ts';
 import { configOf } from '../support/in-process-cluster.ts';
 import { get, put } from '../support/requests.ts';
-import { MeteredCluster, type Traffic } from './metered-cluster.ts';
+import { type Calls, MeteredCluster, type Traffic } from './metered-cluster.ts';
 
 export interface Costs {
   /** What the average node sends in a second, by method. */
@@ -42,6 +43,8 @@ const DRAIN_MS = 3;
 /** Long enough for new peers not to count as slow any more, and for all owners to sync. */
 const REST_MS = 6000;
 const IDLE_S = 10;
+/** So many that the calls of heartbeats hardly count. */
+const CALLED_WRITES = 600;
 
 const blindPut = ({ bucket, key }: Target): WriteRequest => put(key, VALUE, { bucket });
 const reads: Send = (keys, targets) => targets.map(({ bucket, key }) => keys.get(get(key, { bucket })));
@@ -50,7 +53,7 @@ function puts(more?: (target: Target) => Partial<WriteRequest>): Send {
   return (keys, targets) => targets.map((target) => keys.write({ ...blindPut(target), ...more?.(target) }));
 }
 
-const KINDS: Readonly<Record<string, Kind>> = {
+const KINDS = {
   GET: { bucket: 'siblings', send: reads },
   PUT: { bucket: 'siblings', send: puts() },
   'keyed PUT': { bucket: 'siblings', send: puts(({ key }) => ({ idempotencyKey: key })) },
@@ -60,19 +63,16 @@ const KINDS: Readonly<Record<string, Kind>> = {
   'linearizable GET': { bucket: 'refuse', send: reads },
   'linearizable PUT': { bucket: 'refuse', send: puts() },
   'linearizable first PUT': { bucket: 'refuse', send: puts(), isNewKey: true },
-};
+} satisfies Record<string, Kind>;
 
 export async function countCosts(nodes: number): Promise<Costs> {
   // The default, or ten for each node, as the manual advises.
   const partitions = Math.max(256, 2 ** Math.ceil(Math.log2(10 * nodes)));
-  const cluster = new MeteredCluster(configOf(nodes, OWNERS, partitions, ZONES));
-  await cluster.start();
-  const clients = new Clients(cluster);
-  await clients.fill();
+  const { cluster, clients } = await startCluster(nodes, partitions);
   const { traffic } = await cluster.meter(() => cluster.pass(IDLE_S * 1000));
   const idle = new Map([...traffic].map(([method, sent]) => [method, average([sent], nodes * IDLE_S)]));
   // The flushes of anti-entropy could not be told from those of requests.
-  await cluster.settle(Promise.all([...cluster.nodes.values()].map(({ antiEntropy }) => antiEntropy.stop())));
+  await stopAntiEntropy(cluster);
 
   const costOf = async (kind: Kind, rounds: readonly (readonly Request[])[]): Promise<RequestCost> => {
     const { traffic, flushes } = await cluster.meter(() => clients.send(kind, rounds));
@@ -91,6 +91,43 @@ export async function countCosts(nodes: number): Promise<Costs> {
     }
   }
   return { idle, requests };
+}
+
+/** The calls of three nodes for a write in a burst, by its kind and key. They exclude HTTP and checkpoints. */
+export async function countCalls(): Promise<ReadonlyMap<string, Calls>> {
+  const { cluster, clients } = await startCluster(OWNERS, 256);
+  await stopAntiEntropy(cluster);
+  const calls = new Map<string, Calls>();
+  for (const name of ['PUT', 'batch item'] as const) {
+    const kind = KINDS[name];
+    const requests = {
+      'new key': await clients.prepare({ ...kind, isNewKey: true }, CALLED_WRITES, OWNERS),
+      'stored key': await clients.prepare(kind, CALLED_WRITES, OWNERS),
+    };
+    await cluster.pass(STORE_LIMITS.checkpointDelayMs + REST_MS);
+    for (const [key, round] of Object.entries(requests)) {
+      const usage = await cluster.meter(() => clients.send(kind, [round]));
+      const of = (unit: keyof Calls): number => usage[unit] / round.length;
+      calls.set(`${name}, ${key}`, {
+        lookups: of('lookups'),
+        checksums: of('checksums'),
+        clockReads: of('clockReads'),
+      });
+    }
+  }
+  return calls;
+}
+
+async function startCluster(nodes: number, partitions: number) {
+  const cluster = new MeteredCluster(configOf(nodes, OWNERS, partitions, ZONES));
+  await cluster.start();
+  const clients = new Clients(cluster);
+  await clients.fill();
+  return { cluster, clients };
+}
+
+async function stopAntiEntropy(cluster: MeteredCluster): Promise<void> {
+  await cluster.settle(Promise.all([...cluster.nodes.values()].map(({ antiEntropy }) => antiEntropy.stop())));
 }
 
 function average(all: readonly Traffic[], count: number): Traffic {

@@ -4,7 +4,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { Command } from 'commander';
 import { withSection } from '../../bench/docs.ts';
 import { formatTable, markdownTable, type Table } from '../../bench/report/table.ts';
-import { type Costs, countCosts, type RequestCost } from './count-costs.ts';
+import { type Costs, countCalls, countCosts, type RequestCost } from './count-costs.ts';
 import { reportGrowth } from './growth/report.ts';
 
 const PAGE = 'docs/inside/cluster-size.md';
@@ -37,6 +37,7 @@ async function reportClusters(): Promise<void> {
     'One request at a time': requestTable('alone'),
     'In a burst': requestTable('burst'),
     'An idle node': idleTable(),
+    'The calls of three nodes for a write': await callsTable(),
   });
   for (const [title, table] of tables) process.stdout.write(`${title}\n${formatTable(table)}\n`);
   if (docs) await writeFile(PAGE, withSection(await readFile(PAGE, 'utf8'), markdownTable(summaryTable()), PAGE));
@@ -77,6 +78,14 @@ function idleTable(): Table {
   return tableOf('frames / bytes in a second', ({ idle }) =>
     [...idle].map(([method, { frames, bytes }]) => [method, `${frames.toFixed(1)} / ${bytes.toFixed(0)}`]),
   );
+}
+
+async function callsTable(): Promise<Table> {
+  const rows = Array.from(await countCalls(), ([name, { lookups, checksums, clockReads }]) => [
+    name,
+    ...[lookups, checksums, clockReads].map((count) => count.toFixed(1)),
+  ]);
+  return { rows: [['write', 'lookups', 'checksums', 'reads of the clock'], ...rows] };
 }
 
 /** Has a column for each cluster. */

@@ -1,5 +1,5 @@
 import type { ClusterConfig } from '../../src/config/cluster-config.ts';
-import type { PeerAddress, Store } from '../../src/contracts/ports.ts';
+import type { Clock, PeerAddress, Store } from '../../src/contracts/ports.ts';
 import type { NodeId } from '../../src/core/ids.ts';
 import { invariant } from '../../src/core/invariant.ts';
 import { memoized } from '../../src/core/memoized.ts';
@@ -24,7 +24,15 @@ export interface Traffic {
   bytes: number;
 }
 
-export interface Usage {
+/** Calls that leave JavaScript, and so stand for processor time. */
+export interface Calls {
+  /** Searches for one key in a state table. */
+  readonly lookups: number;
+  readonly checksums: number;
+  readonly clockReads: number;
+}
+
+export interface Usage extends Calls {
   /** By the name of the method. A reply counts for the method of its request. */
   readonly traffic: ReadonlyMap<string, Traffic>;
   /** Of the write-ahead logs. */
@@ -66,6 +74,7 @@ export class MeteredCluster {
   lostMethods: readonly number[] = [];
   /** Includes those of crashed nodes. */
   private readonly stores: Store[] = [];
+  private readonly tables: MeteredTable[] = [];
   private readonly machines = new Map<NodeId, Machine>();
   private readonly world = new World(1);
   private readonly network = new SimulatedNetwork(this.world, { message: this.count.bind(this) });
@@ -74,6 +83,8 @@ export class MeteredCluster {
   private traffic = new Map<string, Traffic>();
   private recordsRead = 0;
   private scans = 0;
+  private checksums = 0;
+  private clockReads = 0;
 
   constructor(private readonly config: ClusterConfig) {
     this.network.weather = { ...CALM, latencyMs: NETWORK_MS, jitterMs: 0 };
@@ -93,7 +104,7 @@ export class MeteredCluster {
   async meter(task: () => Promise<unknown>): Promise<Usage> {
     const [flushes, logged] = [this.total('flushes'), this.total('logBytes')];
     this.traffic = new Map();
-    const { recordsRead: read, scans } = this;
+    const { recordsRead: read, scans, lookups, checksums, clockReads } = this;
     let [beforeStep, longestStep] = [read, 0];
     const endStep = (): void => {
       longestStep = Math.max(longestStep, this.recordsRead - beforeStep);
@@ -109,6 +120,9 @@ export class MeteredCluster {
       recordsRead: this.recordsRead - read,
       scans: this.scans - scans,
       longestStep,
+      lookups: this.lookups - lookups,
+      checksums: this.checksums - checksums,
+      clockReads: this.clockReads - clockReads,
     };
   }
 
@@ -160,6 +174,10 @@ export class MeteredCluster {
     return promise;
   }
 
+  private get lookups(): number {
+    return this.tables.reduce((sum, table) => sum + table.lookups, 0);
+  }
+
   private total(name: 'flushes' | 'logBytes' | 'objects'): number {
     return this.stores.reduce((sum, store) => sum + store.stats()[name], 0);
   }
@@ -176,8 +194,12 @@ export class MeteredCluster {
     invariant(own !== undefined, 'a node is in its configuration');
     const address = { host: own.host, port: own.rpc };
     const life = new NodeLife();
-    const clock = simulatedClock(this.world, { offsetMs: 0, rate: 1 }, life);
-    const ports = { ...hashes, clock, logger: { debug() {}, info() {}, warn() {}, error() {} } };
+    const clock = this.countingReads(simulatedClock(this.world, { offsetMs: 0, rate: 1 }, life));
+    const checksum32 = (bytes: Uint8Array): number => {
+      this.checksums++;
+      return hashes.checksum32(bytes);
+    };
+    const ports = { ...hashes, checksum32, clock, logger: { debug() {}, info() {}, warn() {}, error() {} } };
     const delay: Settle = (operation) =>
       new Promise((resolve) => this.world.schedule(operation === 'sync' ? FLUSH_MS : 0, LABEL.disk, resolve));
     const failed = (error: Error): never => {
@@ -195,9 +217,18 @@ export class MeteredCluster {
     const random = randomOf(crashed === undefined ? id : `${id} ${this.stores.length}`);
     const node = createNode(config, id, { ...ports, store, transport, random, tokenMacs, onFatal: failed });
     this.stores.push(store);
+    this.tables.push(state);
     this.machines.set(id, { address, life, log, state, store });
     this.nodes.set(id, node);
     await node.start();
+  }
+
+  private countingReads(clock: Clock): Clock {
+    const counted = (read: () => number) => (): number => {
+      this.clockReads++;
+      return read();
+    };
+    return { ...clock, monotonicMs: counted(clock.monotonicMs), wallMs: counted(clock.wallMs) };
   }
 
   /** Counts scans, and the records that a store returns beyond those that it has read from its table. */

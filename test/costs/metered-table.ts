@@ -3,6 +3,8 @@ import { MemoryStateTable, type Settle } from '../support/memory-devices.ts';
 
 /** A state table that reports each record that is read. Its index keeps scans of large tables cheap. */
 export class MeteredTable extends MemoryStateTable {
+  /** Searches for one key. */
+  lookups = 0;
   private index: readonly string[] | undefined;
 
   constructor(
@@ -18,6 +20,7 @@ export class MeteredTable extends MemoryStateTable {
   }
 
   override get(key: Uint8Array): Uint8Array | undefined {
+    this.lookups++;
     this.onRead();
     return super.get(key);
   }
