@@ -22,12 +22,26 @@ import type { ObjectKey } from '../core/ids.ts';
 import { fingerprintOf } from '../core/key-fingerprint.ts';
 import { DESCENDING } from '../core/key-order.ts';
 import type { StateEntry } from './devices.ts';
-import { CheckedTable, countKey, countValue, marksKey, objectStateKey, STORE_KEY } from './state/state-format.ts';
+import {
+  CheckedTable,
+  countKey,
+  countValue,
+  digestKey,
+  marksKey,
+  objectStateKey,
+  STORE_KEY,
+} from './state/state-format.ts';
 
-/** Counts the entries that are read from it, and its open cursors. */
+/** Counts the entries that are read from it, its lookups, and its open cursors. */
 class CountedTable extends MemoryStateTable {
   read = 0;
   cursors = 0;
+  lookups = 0;
+
+  override get(stateKey: Uint8Array): Uint8Array | undefined {
+    this.lookups++;
+    return super.get(stateKey);
+  }
 
   override *range(start: Uint8Array, end: Uint8Array, isReverse?: boolean): Generator<StateEntry, void> {
     this.cursors++;
@@ -104,6 +118,97 @@ describe('a step of a scan', () => {
       [501, 502, 503, 505, 506, 507, 509, 510, 511, 513].map(name),
     );
     expect(state.read).toBeLessThanOrEqual(14);
+  });
+});
+
+describe('a key without a mark', () => {
+  const siblings = [{ dot: dot(1), version: versionOf('', { isTombstone: true }) }];
+  const tombstone = encodeContainer({ siblings, context: EMPTY_DOTS });
+  const OBJECTS = new Map([
+    [key('value'), bytes('1')],
+    [key('schlüssel 🔑'), bytes('2')],
+    [key('large'), bytes('x'.repeat(20_000))],
+    [key('tombstone'), tombstone],
+  ]);
+
+  async function stored(table = new CountedTable()): Promise<TestStore> {
+    const world = await openTestStore({ state: table });
+    world.store.keepTombstonesApart();
+    for (const [one, object] of OBJECTS) world.store.apply(p1, one, object, []);
+    world.store.apply(p1, key('removed'), bytes('3'), []);
+    await checkpointed(world.store, world.clock);
+    world.store.apply(p1, key('removed'), undefined, []);
+    await checkpointed(world.store, world.clock);
+    return world;
+  }
+
+  function expectAllStored({ store }: TestStore): void {
+    for (const [one, object] of OBJECTS) expect(Buffer.from(store.read(p1, one) ?? []).equals(object), one).toBe(true);
+    expect(store.read(p1, key('removed'))).toBeUndefined();
+  }
+
+  it('is read and written without a lookup, while a stored key takes one', async () => {
+    const table = new CountedTable();
+    const world = await stored(table);
+    table.lookups = 0;
+    for (const one of [key('new'), key('removed')]) expect(world.store.read(p1, one)).toBeUndefined();
+    world.store.apply(p1, key('new'), bytes('4'), []);
+    expect(table.lookups).toBe(0);
+    expectAllStored(world);
+    expect(table.lookups).toBe(OBJECTS.size);
+  });
+
+  it('is prefetched once a load of new keys has found the table cold', async () => {
+    const table = new CountedTable();
+    const pageCache = { faults: () => table.lookups, touch: async () => {}, threads: 1 };
+    const { store, clock } = await openTestStore({ state: table, pageCache });
+    store.apply(p1, key('first'), bytes('1'), []);
+    clock.advance(100);
+    expect(store.isCold).toBe(true);
+    clock.advance(5000);
+    expect(store.prefetch(p1, key('new'))).toBeUndefined();
+    for (let i = 0; i < 64; i++) store.apply(p1, name(i), bytes('1'), []);
+    clock.advance(100);
+    expect(store.prefetch(p1, key('new'))).toBeDefined();
+  });
+
+  it.each([
+    ['are intact', [], undefined],
+    ['are missing', [marksKey(p1, 0)], undefined],
+    ['are damaged', [marksKey(p1, 0)], bytes('damaged')],
+    ['were never written, as in a restored backup', [marksKey(p1, 0), countKey(p1), digestKey(p1)], undefined],
+  ])('is none of the stored ones after a start, if the marks %s', async (_, records, value) => {
+    const world = await stored();
+    for (const record of records) world.state.spoil(record, value);
+    expectAllStored(await reopened(world));
+  });
+
+  it('is none of the stored ones at any step of a checkpoint that turns values into tombstones and back', async () => {
+    const { store, clock } = await openTestStore({ limits: SMALL_LIMITS });
+    store.keepTombstonesApart();
+    const names = Array.from({ length: 12 }, (_, i) => name(i));
+    for (const object of [bytes('1'), tombstone, bytes('2')]) {
+      for (const one of names) store.apply(p1, one, object, []);
+      await store.durable(store.lastSequence, 'flush');
+      clock.advance(CHECKPOINT_DELAY_MS);
+      do {
+        await turn();
+        expect(names.map((one) => store.read(p1, one)?.length)).toEqual(names.map(() => object.length));
+        clock.advance(100);
+      } while (store.stats().memtableEntries > 0);
+    }
+  });
+
+  it('is absent if damage has given it the record of another key, whose loss outlasts a write of it', async () => {
+    const world = await stored();
+    const { store, state } = world;
+    state.spoil(objectStateKey(p1, key('valud')), state.get(objectStateKey(p1, key('value'))));
+    lose(world, key('value'));
+    expect(store.read(p1, key('valud'))).toBeUndefined();
+    store.apply(p1, key('valud'), bytes('4'), []);
+    await checkpointed(store, world.clock);
+    expect(store.read(p1, key('valud'))).toHaveLength(1);
+    expect(() => store.read(p1, key('value'))).toThrow('lost a record');
   });
 });
 

@@ -51,6 +51,8 @@ import type { StoreLimits } from './store-options.ts';
 
 /** A scan passes each record that was deleted since the last checkpoint, and a sweep deletes tens of thousands. */
 const DELETED_PER_PAGE_MAX = 512;
+/** One in this many new keys is searched for. */
+const NEW_KEYS_PER_PROBE = 64;
 
 export interface ScanMode {
   readonly form: 'objects' | 'outlines';
@@ -86,6 +88,7 @@ export class Contents {
   private areTombstonesApart: boolean;
   /** The key that was read from the table last. A key is read just before it is changed, so this saves a lookup. */
   private last: TableRead | undefined;
+  private newKeys = 0;
 
   constructor(
     private readonly table: CheckedTable,
@@ -184,25 +187,31 @@ export class Contents {
   }
 
   private readStored(partition: Partition, key: ObjectKey): TableRead {
-    const where = `an object of partition ${partition}`;
     let region: Region = 'values';
     const stateKey = objectStateKey(partition, key);
-    let value = this.getWritten(partition, stateKey, where);
+    let value = this.getWritten(partition, stateKey);
     if (value === undefined && this.written.hasTombstonesIn(partition)) {
       region = 'tombstones';
-      value = this.getWritten(partition, tombstoneStateKey(partition, key), where);
+      value = this.getWritten(partition, tombstoneStateKey(partition, key));
     }
     if (value === undefined) this.lost.confirmAbsent(partition, stateKey);
     this.last = { partition, key, region: value === undefined ? 'nowhere' : region, value };
     return this.last;
   }
 
-  private getWritten(partition: Partition, stateKey: Buffer, where: string): Uint8Array | undefined {
-    const value = this.prefetcher.watch(() => this.table.get(stateKey, where));
-    return value !== undefined && this.isWritten(partition, stateKey) ? value : undefined;
+  private getWritten(partition: Partition, stateKey: Buffer): Uint8Array | undefined {
+    return this.isWritten(partition, stateKey) ? this.lookUp(partition, stateKey) : undefined;
   }
 
-  /** An intact record without a mark was removed, and the disk has brought it back (rule loss-is-noticed). */
+  private lookUp(partition: Partition, stateKey: Buffer): Uint8Array | undefined {
+    return this.prefetcher.watch(() => this.table.get(stateKey, `an object of partition ${partition}`));
+  }
+
+  /**
+   * A record without a mark counts as absent: it was removed and the disk has brought it back, or damage has given it
+   * this key (rule loss-is-noticed). The marks are complete before the first read, and differ from the table only for
+   * keys in the frozen memtable.
+   */
   private isWritten(partition: Partition, stateKey: Uint8Array): boolean {
     return this.written.has(partition, objectMark(stateKey));
   }
@@ -211,6 +220,7 @@ export class Contents {
     return this.prefetcher.prefetch(this, partition, key, bodyBytes);
   }
 
+  /** Includes a new key, although no read searches for it: its checkpoint would wait for one page after the other. */
   lookupsOf(partition: Partition, key: ObjectKey): readonly Uint8Array[] {
     if (this.recent(partition, key) !== undefined) return [];
     const value = objectStateKey(partition, key);
@@ -399,6 +409,9 @@ export class Contents {
     try {
       const { region, value } =
         last?.partition === partition && last.key === key ? last : this.readStored(partition, key);
+      // Without page faults, nothing would be prefetched for a load of new keys until its checkpoint is under way.
+      if (region === 'nowhere' && ++this.newKeys % NEW_KEYS_PER_PROBE === 0)
+        this.lookUp(partition, objectStateKey(partition, key));
       return { region, weight: weightOf(key, value) };
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;

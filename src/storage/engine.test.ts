@@ -310,7 +310,9 @@ describe('failures', () => {
   }
 
   it('of a read fail that read, but not the change that replaces the object', async () => {
-    const { store, state } = await openTestStore();
+    const { store, state, clock } = await openTestStore();
+    store.apply(p1, key('a'), bytes('0'), []);
+    await checkpointed(store, clock);
     const fail = (): never => {
       throw new Error('EIO');
     };

@@ -47,10 +47,11 @@ const IDLE_LIMITS: ByNodes<readonly [frames: number, bytes: number]> = {
   9: { heartbeat: [26.4, 994], raft: [5.9, 340], unchanged: [5.3, 87] },
 };
 
+/** The lookups of a new key are mostly those of its bucket's counts: one in each partition after a checkpoint. */
 const CALL_LIMITS: Readonly<Record<string, readonly [lookups: number, checksums: number, clockReads: number]>> = {
-  'PUT, new key': [6.2, 7.1, 33.1],
+  'PUT, new key': [1.2, 7.1, 23.2],
   'PUT, stored key': [5, 17, 33.2],
-  'batch item, new key': [6.2, 7.2, 31.1],
+  'batch item, new key': [1.2, 7.2, 21.2],
   'batch item, stored key': [5, 17, 31.1],
 };
 

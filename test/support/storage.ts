@@ -5,6 +5,7 @@ import type { Logger } from '../../src/contracts/ports.ts';
 import { type Actor, actorOf, type Dot } from '../../src/core/causality/dot.ts';
 import { logIndex, memberNumber, type ObjectKey, objectKey, type Partition, partition } from '../../src/core/ids.ts';
 import { Pacer } from '../../src/scheduling/pacer.ts';
+import type { PageCache } from '../../src/storage/devices.ts';
 import type { StorageEngine } from '../../src/storage/engine.ts';
 import { openStore } from '../../src/storage/open-store.ts';
 import type { DiskOptions, StoreLimits } from '../../src/storage/store-options.ts';
@@ -93,6 +94,7 @@ export interface TestStore {
 }
 
 export interface TestStoreOptions {
+  readonly pageCache?: PageCache;
   readonly probesDisk?: boolean;
   readonly log?: MemoryLogDevice;
   readonly state?: MemoryStateTable;
@@ -107,10 +109,11 @@ export async function openTestStore(options: TestStoreOptions = {}): Promise<Tes
   const clock = new ManualClock();
   const logger = new TestLogger();
   const failures: StoreError[] = [];
-  const { limits = {}, probesDisk = false } = options;
+  const { limits = {}, probesDisk = false, pageCache } = options;
   const failed = (error: StoreError): void => void failures.push(error);
   const disk = options.disk === undefined ? {} : { disk: options.disk };
-  const store = await openStore({ log, state, clock, logger, checksum32, failed, limits, probesDisk, ...disk });
+  const ports = { log, state, clock, logger, checksum32, pageCache };
+  const store = await openStore({ ...ports, failed, limits, probesDisk, ...disk });
   return { store, log, state, clock, pacer: new Pacer(clock), logger, failures };
 }
 

@@ -24,6 +24,22 @@ export const LOST_RECORD_MUTATIONS: readonly Mutation[] = [
     scenario: 'running nodes lose objects while everybody reads',
   },
   {
+    name: 'a read takes a record that has no fingerprint',
+    rule: 'loss-is-noticed',
+    file: 'storage/contents.js',
+    find: 'this.isWritten(partition, stateKey) ?',
+    replace: 'true ?',
+    test: 'src/storage/contents.test.ts',
+  },
+  {
+    name: 'a start without stored fingerprints takes all keys for new ones',
+    rule: 'loss-is-noticed',
+    file: 'storage/keys/written-keys.js',
+    find: 'found.get(partition) ?? new KeySet()',
+    replace: 'new KeySet()',
+    test: 'src/storage/contents.test.ts',
+  },
+  {
     name: 'a start does not compare the digests of its keys',
     rule: 'loss-is-noticed',
     file: 'storage/keys/written-keys.js',
