@@ -3,28 +3,31 @@
 # `kubectl rollout status` does not work with the strategy OnDelete: wait for this script instead.
 # It evicts pods instead of deleting them, so Kubernetes refuses any step that would exceed the disruption budget.
 # Arguments are passed to kubectl, such as `--namespace NAME`. Exits with 1 if it cannot replace a pod for PATIENCE seconds,
-# or if the StatefulSet has too few replicas for the cluster's members.
+# or if the StatefulSet has too few replicas or processes for the cluster's members.
 set -eu
 
 patience=${PATIENCE:-1800}
 fields='{.metadata.namespace},{.metadata.generation},{.status.observedGeneration},{.status.updateRevision},{.spec.replicas},{.status.availableReplicas}'
+processes_field='{.spec.template.spec.containers[0].env[?(@.name=="QUORATE_PROCESSES")].value}'
 readiness='{range .items[*]}{.metadata.name},{.metadata.deletionTimestamp},{.status.conditions[?(@.type=="Ready")].status} {end}'
 deadline=$(($(date +%s) + patience))
 refusal=
-# Runs in a pod, and prints the pod of each member.
+# Runs in a pod, and prints the id of each member: quorate-1, or quorate-1.2 for its second process.
 member_pods='quorate status --json | node -e "
-  for (const { state, host } of JSON.parse(fs.readFileSync(0)).members)
-    if (state !== \"waiting\" && state !== \"down\") console.log(host.split(\".\")[0])"'
+  for (const { state, id } of JSON.parse(fs.readFileSync(0)).members)
+    if (state !== \"waiting\" && state !== \"down\") console.log(id)"'
 
-# Exits if a member has no pod. Kubernetes does not miss such a pod, so the disruption budget would let another one stop.
+# Exits if a member has no pod or process. Kubernetes does not miss those, so the disruption budget would let another one stop.
 # Fails if no pod can name the members.
 check_members() {
+  processes=$(kubectl "$@" get statefulset quorate -o jsonpath="$processes_field") || return 1
   for asked in $(kubectl "$@" get pods -l app=quorate -o name); do
     members=$(kubectl "$@" exec "$asked" -- sh -c "$member_pods" 2> /dev/null) || continue
-    missing=$(echo "$members" | sort -u | awk -F - -v replicas="$replicas" '/^quorate-[0-9]+$/ && $2 >= replicas + 0' | xargs)
+    missing=$(echo "$members" | awk -F '[-.]' -v replicas="$replicas" -v processes="${processes:-1}" \
+      '/^quorate-[0-9.]+$/ && ($2 >= replicas + 0 || $3 > processes + 0)' | xargs)
     [ -n "$missing" ] || return 0
-    echo "the StatefulSet has $replicas replicas, so these members have no pod: $missing." \
-      "Raise \`count\` in kustomization.yaml, and apply it. To shrink, let a member leave first" >&2
+    echo "with $replicas replicas and QUORATE_PROCESSES=${processes:-1}, these members do not run: $missing." \
+      "Raise \`count\` in kustomization.yaml, or that variable, and apply it. To shrink, let a member leave first" >&2
     exit 1
   done
   refusal='No pod can name the members.'

@@ -1,4 +1,4 @@
-# Your settings for Kubernetes: `kubectl apply -k deploy`. Keep this file when you upgrade the others.
+# Your settings for Kubernetes: `kubectl apply -k deploy`. Keep this file when you upgrade, and your changes of the others.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

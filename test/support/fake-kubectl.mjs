@@ -16,6 +16,7 @@ const line = args.join(' ');
 
 function statefulSetField(path) {
   if (path.includes('updateRevision')) return `shop,1,1,new,${replicas},${pods.length}`;
+  if (path.includes('QUORATE_PROCESSES')) return state.processes ?? 1;
   if (path.includes('replicas')) return replicas;
   return path.includes('.volumes[') ? '{"name":"secret"}' : '';
 }

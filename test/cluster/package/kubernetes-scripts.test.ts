@@ -20,14 +20,22 @@ const script = (name: string, ...args: string[]) => run('sh', `deploy/kubernetes
 const podsUpTo = (count: number) => Array.from({ length: count }, (_, i) => `quorate-${i}`);
 
 describe('kubernetes-rollout.sh', () => {
-  const members = (...states: string[]) => states.map((state, i) => ({ state, host: `quorate-${i}.quorate` }));
+  const members = (...states: string[]) => states.map((state, i) => ({ state, id: `quorate-${i}` }));
   const three = { replicas: 3, pods: podsUpTo(3) };
 
   it.each([[[]], [['quorate-0']]])('fails if members have no pod, and replaces none of %j', (outdated) => {
     setState({ ...three, outdated, members: members('active', 'active', 'active', 'active', 'leaving') });
     const { status, stdout, stderr } = script('rollout');
     expect([status, stdout]).toEqual([1, '']);
-    expect(stderr).toContain('has 3 replicas, so these members have no pod: quorate-3 quorate-4');
+    expect(stderr).toContain('3 replicas and QUORATE_PROCESSES=1, these members do not run: quorate-3 quorate-4');
+  });
+
+  it.each([
+    [1, 1],
+    [2, 0],
+  ])('with %i processes in a pod whose second process is a member, exits with %i', (processes, status) => {
+    setState({ ...three, processes, members: [...members('active'), { state: 'active', id: 'quorate-0.2' }] });
+    expect(script('rollout').status).toBe(status);
   });
 
   it('needs no pod for a node that waits or was replaced', () => {
