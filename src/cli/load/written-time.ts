@@ -16,9 +16,11 @@ const WEEKDAY = /^(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*/i;
 /** As in `GMT+0200 (Central European Summer Time)`. */
 const COMMENT = /\([^()]*\)$/;
 const TIME_OF_DAY =
-  /[T ](?:[01]?\d|2[0-4]):[0-5]\d(?::[0-5]\d(?:\.\d+)?)?(?:\s?[AP]M)?(?: ?([+-]\d\d?(?::?\d\d)?))?(?!\d)/i;
+  /(?:^|[T ,])(?:[01]?\d|2[0-4]):[0-5]?\d(?::[0-5]?\d(?:[.:]\d+)?)?(?:\s?[AP]M)?(?: ?([+-]\d\d?(?::?\d\d)?))?(?!\d)/i;
 /** Without CST, which is also the time of China. */
 const ZONE = /(?<![a-z])(?:Z|UTC?|GMT|[EMP]ST|[ECMP]DT)(?:[+-]\d\d?(?::?\d\d)?)?(?![a-z\d])/i;
+/** As Go writes it, in Chicago and in China. `Date.parse` would let the name override the offset. */
+const NAME_AFTER_OFFSET = /(?<=\d [+-]\d{4}) CST$/;
 /** JavaScript defines it as midnight in UTC. */
 const ISO_DAY = /^\d{4}-\d\d-\d\d$/;
 const LENGTH_MAX = 100;
@@ -29,8 +31,9 @@ const EXAMPLE = 'such as 2030-05-01T12:00:00Z';
 const NO_DATE = `expected a date, ${EXAMPLE}. A duration goes into the field "ttl"`;
 
 /** Errors: an Error that says why the text is not exactly one time. */
-export function readTime(text: string): WrittenTime {
-  if (text.length > LENGTH_MAX) throw new Error(NO_DATE);
+export function readTime(written: string): WrittenTime {
+  if (written.length > LENGTH_MAX) throw new Error(NO_DATE);
+  const text = written.replace(NAME_AFTER_OFFSET, '');
   const bare = text.trim().replace(WEEKDAY, '').replace(COMMENT, '');
   const [year, month, day] = dayOf(bare.replace(TIME_OF_DAY, ' ').replace(ZONE, ' '), text);
   const midnight = new Date(0);
