@@ -14,7 +14,7 @@ const CALL = fc.record({
 it('a call begins after all earlier ones of its keys, which have ended unless they share its turn', () =>
   fc.assert(
     fc.asyncProperty(fc.scheduler(), fc.array(CALL), async (scheduler, calls) => {
-      const order = new KeyOrder(true);
+      const order = new KeyOrder(true, 60_000);
       const made: ((typeof calls)[number] & { state: string })[] = [];
       const make = async (call: (typeof calls)[number]): Promise<void> => {
         const earlier = made.filter(({ keys, isAborted }) => !isAborted && keys.some((key) => call.keys.includes(key)));
@@ -32,9 +32,21 @@ it('a call begins after all earlier ones of its keys, which have ended unless th
         });
       };
       await scheduler.waitFor(Promise.all(calls.map((call) => scheduler.schedule(Promise.resolve(call)).then(make))));
-      expect(order).toEqual(new KeyOrder(true));
+      expect(order).toEqual(new KeyOrder(true, 60_000));
     }),
   ));
+
+it('calls behind one that hangs fail together, and are never sent', async () => {
+  const order = new KeyOrder(true, 1);
+  let end = (): void => {};
+  let sent = 0;
+  const hanging = order.run('b', ['k'], 'exclusive', {}, () => new Promise<void>((resolve) => (end = resolve)));
+  const waiting = [1, 2, 3].map(() => order.run('b', ['k'], 'exclusive', {}, async () => sent++));
+  expect(await Promise.allSettled(waiting)).toMatchObject(Array(3).fill({ reason: { outcome: 'not_applied' } }));
+  end();
+  await hanging;
+  expect([sent, order]).toEqual([0, new KeyOrder(true, 1)]);
+});
 
 it.each([
   [{ increment: 1 }, true],

@@ -1,4 +1,5 @@
 import type { SignalOption } from './call-options.ts';
+import { ClientError } from './client-error.ts';
 import { whenAborted } from './requests/deadline.ts';
 
 /**
@@ -28,8 +29,11 @@ export class KeyOrder {
   /** The last turn of each key that has calls. */
   private readonly last = new Map<string, Turn>();
 
-  /** `isEnabled`: otherwise every call runs at once. */
-  constructor(private readonly isEnabled: boolean) {}
+  /** `isEnabled`: otherwise every call runs at once. `waitMsMax`: a call whose turn has not come by then fails. */
+  constructor(
+    private readonly isEnabled: boolean,
+    private readonly waitMsMax: number,
+  ) {}
 
   /** `keys` must be distinct. The call lines up for all of them in one step, so no two calls wait for each other. */
   run<Options extends SignalOption, Result>(
@@ -60,7 +64,7 @@ export class KeyOrder {
       if (turns.every(({ waiting }) => waiting === undefined)) return await call(options, leave);
       // The program may change its options while the call waits.
       const copy = { ...options };
-      return await whenBegun(turns, options.signal, () => call(copy, leave));
+      return await whenBegun(turns, options.signal, this.waitMsMax, () => call(copy, leave));
     } finally {
       leave();
     }
@@ -98,11 +102,18 @@ const doNothing = (): void => {};
 function whenBegun<Result>(
   turns: readonly Turn[],
   signal: AbortSignal | undefined,
+  waitMsMax: number,
   call: () => Promise<Result>,
 ): Promise<Result> {
   let ignoreSignal = doNothing;
-  return new Promise<Result>((resolve) => {
+  let timer: NodeJS.Timeout | undefined;
+  return new Promise<Result>((resolve, reject) => {
     let missing = 0;
+    timer = setTimeout(() => {
+      if (missing < 0) return;
+      missing = -1;
+      reject(waitedTooLong(waitMsMax));
+    }, waitMsMax);
     const start = (): void => {
       if (missing < 0) return;
       missing = -1;
@@ -113,5 +124,13 @@ function whenBegun<Result>(
       waiting?.push(() => --missing === 0 && start());
     }
     ignoreSignal = whenAborted(signal, start);
-  }).finally(() => ignoreSignal());
+  }).finally(() => {
+    clearTimeout(timer);
+    ignoreSignal();
+  });
+}
+
+function waitedTooLong(waitedMs: number): ClientError {
+  const detail = `earlier calls for this key have not ended within ${waitedMs} ms, so this one was not sent`;
+  return new ClientError({ code: 'unreachable', title: 'Not sent', detail, outcome: 'not_applied', retryable: true });
 }

@@ -136,7 +136,7 @@ export class QuorateClient extends ClusterAdmin {
     this.batches = new BatchSender(this.calls, transport, this.router);
     this.batcher = new CallBatcher(this.batches.send.bind(this.batches), deadlineMs, this.nodeOf.bind(this));
     this.isBatching = Boolean(batch);
-    this.keyOrder = new KeyOrder(this.isBatching);
+    this.keyOrder = new KeyOrder(this.isBatching, deadlineMs);
   }
 
   /**
