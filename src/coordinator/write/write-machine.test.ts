@@ -190,7 +190,7 @@ describe('at a node that is no owner', () => {
     return { put, effects: put.summary('n2', 2) };
   }
 
-  it('all copies of a put are the same write (hedge-same-write)', () => {
+  it('all copies of a put are the same write, and the later ones are retries (hedge-same-write)', () => {
     const { put, effects } = afterRead();
     expect([effects, put.on('timer'), put.fails('n2'), put.on('timer')]).toEqual([
       ['final n1'],
@@ -198,7 +198,9 @@ describe('at a node that is no owner', () => {
       ['final n3'],
       [],
     ]);
-    expect(put.stored).toEqual([0, 1, 2].map(() => put.stored[0]));
+    const [first] = put.stored;
+    expect(first?.attempt).toBeUndefined();
+    expect(put.stored).toEqual([first, { ...first, attempt: 'retry' }, { ...first, attempt: 'retry' }]);
     expect(put.stored[0]).toMatchObject({ timestamp: 2, idempotencyKey: expect.stringContaining('name') });
   });
 
