@@ -222,5 +222,5 @@ it('sums and keepttl work beside the previous release', async () => {
   const { cluster, write } = await start('n5');
   for (const number of upTo(2)) await write(ticket(number));
   expect([await write(addKeepingTtl()), await write(ticket(1))]).toEqual([['3'], ['1']]);
-  expect(new Set(cluster.ids.map((id) => storedIdentity(cluster.store(id))?.format))).toEqual(new Set([7]));
+  expect(new Set(cluster.ids.map((id) => storedIdentity(cluster.store(id))?.format))).toEqual(new Set([8]));
 });

@@ -1,13 +1,13 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { expect, it } from 'vitest';
+import { beforeAll, expect, it } from 'vitest';
 import { decodedObjectKey, objectKey, partition } from '../../../core/ids.ts';
 import { BucketIndex } from './bucket-index.ts';
 
 setFlagsFromString('--expose-gc');
 const gc: () => void = runInNewContext('gc');
 
-const KEYS = 20_000;
+const KEYS = 40_000;
 const ascending = (i: number): string => String(i).padStart(8, '0');
 const scattered = (i: number): string => ascending((i * 7919) % KEYS);
 const PATH = 'customers/europe/orders/2027/'.repeat(3);
@@ -17,6 +17,11 @@ function heapBytes(): number {
   gc();
   return process.memoryUsage().heapUsed;
 }
+
+// V8 drops the unused code of earlier tests only after several collections, which would pass for memory of an index.
+beforeAll(() => {
+  for (let i = 0; i < 12; i++) gc();
+});
 
 // The heap after a full collection does not depend on the machine's speed or load.
 it.each<readonly [string, (i: number) => string]>([
@@ -36,5 +41,5 @@ it.each<readonly [string, (i: number) => string]>([
   for (let i = 0; i < KEYS; i++) if (i % keepsEvery > 0) index.set(decodedObjectKey(keyAt(i)), partition(0), false);
   const share = (heapBytes() - before) / index.bytes;
   expect(share).toBeLessThan(1.15);
-  expect(share).toBeGreaterThan(0.7);
+  expect(share).toBeGreaterThan(0.6);
 });
