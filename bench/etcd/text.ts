@@ -62,16 +62,6 @@ function ratioIn({ cells, ratio }: Row): Ratio | undefined {
   return ratio ?? ratioOf(own, other);
 }
 
-/** An interval around 1 that is wider than this factor shows neither a difference, nor that there is none. */
-const INTERVAL_MAX = 2;
-
-/** Judges the interval as it is printed: 1.05 to 3.9 reads as 1–4. */
-export function showsSomething(ratio: Ratio | undefined): boolean {
-  if (ratio === undefined) return false;
-  const [low = 1, high = 1] = rangeText([ratio.low, ratio.high]).replaceAll(',', '').split('–').map(Number);
-  return low > 1 || high < 1 || ratio.high <= INTERVAL_MAX * ratio.low;
-}
-
 function tableOf(all: readonly Row[], hasRanges: boolean): Table {
   const text = ({ rounds, failedShare }: Cell): string => {
     const failed = failedShare > 0 ? `; ${smallPercent(failedShare)} fail` : '';
@@ -86,10 +76,9 @@ export const summaryTable = (report: EtcdReport): Table => tableOf(mainRows(repo
 /** For the README. */
 export function etcdHeadline(report: EtcdReport): string {
   const { machine } = report;
-  const rows = mainRows(report).filter((row) => showsSomething(ratioIn(row)));
   return [
     `Three nodes of each store share ${plural(machine.cores, 'core')} with their clients, and use majorities:`,
-    markdownTable(tableOf(rows, false)),
+    markdownTable(summaryTable(report)),
     ...(isBusy(machine) ? ['**Other programs kept the machine busy, so these figures are unreliable.**'] : []),
   ].join('\n\n');
 }
