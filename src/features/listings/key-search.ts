@@ -18,16 +18,9 @@ import { isWithin, type QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { ClockExchange, type LocalPartitions, type ReportedPage } from './clock-exchange.ts';
 import type { KeyIndexes } from './index/key-indexes.ts';
-import {
-  hasContainers,
-  isSmallPage,
-  type Listed,
-  type ListedKey,
-  type ListRequest,
-  type OwnedPage,
-  SMALL_PAGE_KEYS,
-} from './list-request.ts';
+import { isSmallPage, type Listed, type ListedKey, type ListRequest, type OwnedPage } from './list-request.ts';
 import { GroupTally, type ListingQuorum } from './listing-quorum.ts';
+import { chooseWay, type ListingWay } from './listing-way.ts';
 import { fetchPage, type ListMethod, scanOwned, whenDurable } from './owned-keys.ts';
 import { byService, firstOf, groupsOf, partitionsIn } from './partition-groups.ts';
 
@@ -43,10 +36,6 @@ export interface ListingDeps extends CoordinatorDeps {
 const LIVENESS_POLL_MS = 50;
 /** In this last part of its time, a listing does without optional owners, so that it can still read divergent keys. */
 const RESERVED_SHARE = 0.1;
-/** An indexed page of up to this size costs an owner less than the clocks of all its partitions. */
-const CHEAP_PAGE_BYTES = 256 * 1024;
-/** If owners differ on more keys of such a page, one of them has missed many writes or deletes. */
-const DIVERGENT_MAX = 16;
 
 export interface Found extends KeyPage<ListedKey> {
   /** False if too few owners of some partitions responded: their keys may be missing. */
@@ -64,9 +53,8 @@ interface WantedPage extends Pick<ListRequest, 'epoch' | 'range' | 'limit'> {
 /**
  * Finds keys for one request, with one message to each owner for all its partitions.
  *
- * If `r > 1` and this node is an owner, it first fetches the others' causal clocks. Where they have no write that it
- * lacks, it lists the partition alone. Not in linearizable buckets: there, a local tombstone may never be chosen. Nor
- * for a small page of an indexed bucket, which costs the others less than their clocks.
+ * If `r > 1` and this node is an owner, it may first fetch the others' causal clocks ({@link chooseWay}). Where they
+ * have no write that it lacks, it lists the partition alone.
  */
 export class KeySearch {
   readonly quorum: ListingQuorum;
@@ -122,22 +110,20 @@ export class KeySearch {
       await this.clocks.fetch(this.differing, this.clocksMs);
     }
     this.differing.clear();
-    if (!this.isCheap(limit)) return this.askOwners(range, limit, 'clocks first');
-    const found = await this.askOwners(range, limit, 'pages');
-    const isWorthClocks =
-      this.isEventual && found !== undefined && found.divergent.size > DIVERGENT_MAX && !this.isLate;
-    const second = isWorthClocks ? await this.findPage(range, limit) : undefined;
+    const way = this.wayFor(limit);
+    const found = await this.askOwners(range, limit, way);
+    if (found === undefined || found.divergent.size <= way.divergentMax || this.isLate) return found;
+    const second = await this.findPage(range, limit);
     return second?.isComplete === true && !second.isDegraded ? second : found;
   }
 
-  private isCheap(limit: number): boolean {
-    const { bucket, values } = this.request;
-    const index = this.partitionCount > 1 && !this.hasDiffered ? this.deps.indexes.ifReady(bucket) : undefined;
-    if (index === undefined || limit > SMALL_PAGE_KEYS) return false;
-    return !hasContainers(listedFor(values)) || limit * index.listedBytes <= CHEAP_PAGE_BYTES;
+  private wayFor(limit: number): ListingWay {
+    const { isEventual, partitionCount, hasDiffered, request } = this;
+    const index = this.deps.indexes.ifReady(request.bucket);
+    return chooseWay({ isEventual, partitionCount, listed: listedFor(request.values), limit, index, hasDiffered });
   }
 
-  private async askOwners(range: KeyRange, limit: number, way: 'pages' | 'clocks first'): Promise<Found | undefined> {
+  private async askOwners(range: KeyRange, limit: number, way: ListingWay): Promise<Found | undefined> {
     const { only, deps } = this;
     const view = requireView(deps);
     const zone = localZone(deps, view);
@@ -146,7 +132,7 @@ export class KeySearch {
     const all = (only === undefined ? groupsOf(view) : [[only]]).map(
       (group) => new GroupTally(group, this.quorum, deps.plans.plan(view, firstOf(group), false), zone),
     );
-    const comparesClocks = way === 'clocks first' && this.isEventual && all.some(({ missing }) => missing > 1);
+    const comparesClocks = way.isClocksFirst && all.some(({ missing }) => missing > 1);
     const asking = { timeoutMs: this.clocksMs, isSmall, isLive: (owner: NodeId) => this.isLive(owner) };
     const local = comparesClocks
       ? await this.clocks.takeLocal(view.epoch, all, asking)
