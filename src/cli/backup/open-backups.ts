@@ -8,7 +8,7 @@ import { storedIdentity } from '../../membership/joining/data-folder.ts';
 import type { Checksum32 } from '../../storage/devices.ts';
 import { namesIn } from '../../storage/disk.ts';
 import { hasLoggedChanges } from '../../storage/log/file-log-device.ts';
-import { StateFileReader } from '../../storage/state/state-file-reader.ts';
+import { StateFileReader } from '../../storage/state/pages/state-file-reader.ts';
 import { isUnfinished, requireFinished } from '../../storage/state/state-folders.ts';
 import { EXIT } from '../exit-codes.ts';
 

@@ -1,7 +1,7 @@
 import { FatalError, StoreError } from '../../contracts/errors.ts';
 import { DecodeError } from '../../core/bytes.ts';
 import type { Checksum32, StateEntry, StateTable } from '../../storage/devices.ts';
-import type { StateFileReader } from '../../storage/state/state-file-reader.ts';
+import type { StateFileReader } from '../../storage/state/pages/state-file-reader.ts';
 import { checkedContent, EVERYTHING, metaStateKey } from '../../storage/state/state-format.ts';
 
 const ENTRIES_PER_STEP = 500;

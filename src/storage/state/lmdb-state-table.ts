@@ -13,7 +13,6 @@ import {
   writeZeros,
 } from '../disk.ts';
 import { type CommitRetries, FreeListWorkarounds } from './free-list-workarounds.ts';
-import { LargeValues } from './large-values.ts';
 import {
   addedByRemovalsMax,
   addedPagesMax,
@@ -26,7 +25,8 @@ import {
   TABLE_KEY_BYTES_MAX,
   writtenPagesMax,
 } from './lmdb-file.ts';
-import type { Extent } from './read-ahead.ts';
+import { LargeValues } from './pages/large-values.ts';
+import type { Extent } from './pages/read-ahead.ts';
 import { EVERYTHING, isBefore, keyAfter } from './state-format.ts';
 
 export const STATE_FILE = 'state.mdb';

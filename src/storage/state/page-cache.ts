@@ -5,7 +5,7 @@ import { freemem } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Logger } from '../../contracts/ports.ts';
 import type { PageCache } from '../devices.ts';
-import { readAhead } from './read-ahead.ts';
+import { readAhead } from './pages/read-ahead.ts';
 import type { StateFiles } from './state-files.ts';
 
 /** Each takes one of LMDB's reader slots. */

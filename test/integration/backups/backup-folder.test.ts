@@ -11,7 +11,7 @@ import { BackupTable, BackupVerifier } from '../../../src/features/backups/backu
 import { foundBackup, restoreBackup } from '../../../src/features/backups/backup-transfer.ts';
 import { BACKUP } from '../../../src/membership/joining/data-folder.ts';
 import type { StateTable } from '../../../src/storage/devices.ts';
-import { StateFileReader } from '../../../src/storage/state/state-file-reader.ts';
+import { StateFileReader } from '../../../src/storage/state/pages/state-file-reader.ts';
 import { makeStateFolders } from '../../../src/storage/state/state-folders.ts';
 import { clockKey, clockValue, metaStateKey, objectStateKey } from '../../../src/storage/state/state-format.ts';
 import { openStoreFolder } from '../../../src/storage/store-folder.ts';

@@ -5,8 +5,8 @@
  * signal. So this follows the tree itself, and checks it on the way. The values have checksums of their own.
  */
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
-import { DecodeError } from '../../core/bytes.ts';
-import type { StateEntry } from '../devices.ts';
+import { DecodeError } from '../../../core/bytes.ts';
+import type { StateEntry } from '../../devices.ts';
 import {
   latestTrees,
   META_BYTES,
@@ -15,9 +15,9 @@ import {
   TreePage,
   type Trees,
   valuePagesOf,
-} from './lmdb-file.ts';
+} from '../lmdb-file.ts';
+import { isBefore } from '../state-format.ts';
 import { DEPTH_MAX } from './read-ahead.ts';
-import { isBefore } from './state-format.ts';
 
 /** A key of a branch has no value. It is after all keys to its left, and not after any to its right. */
 interface TreeKey {

@@ -3,7 +3,7 @@ import { mkdtemp, open, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { LmdbStateTable } from './lmdb-state-table.ts';
+import { LmdbStateTable } from '../lmdb-state-table.ts';
 import { readAhead } from './read-ahead.ts';
 
 const KEYS = 2000;

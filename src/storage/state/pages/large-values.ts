@@ -8,9 +8,9 @@
 
 import { readSync } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
-import { latestRoot, META_BYTES, type PageNode, pageBytesOf, type Root, TreePage } from './lmdb-file.ts';
+import { latestRoot, META_BYTES, type PageNode, pageBytesOf, type Root, TreePage } from '../lmdb-file.ts';
+import { isBefore } from '../state-format.ts';
 import { DEPTH_MAX, type Extent, extentOf, readExtent, readExtentSync } from './read-ahead.ts';
-import { isBefore } from './state-format.ts';
 
 /** Kept pages save a search most of its system calls. */
 const KEPT_PAGES_MAX = 512;

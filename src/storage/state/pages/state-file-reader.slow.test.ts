@@ -3,11 +3,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { DecodeError } from '../../core/bytes.ts';
-import type { StateEntry } from '../devices.ts';
-import { LmdbStateTable, STATE_FILE } from './lmdb-state-table.ts';
+import { DecodeError } from '../../../core/bytes.ts';
+import type { StateEntry } from '../../devices.ts';
+import { LmdbStateTable, STATE_FILE } from '../lmdb-state-table.ts';
+import { EVERYTHING } from '../state-format.ts';
 import { StateFileReader } from './state-file-reader.ts';
-import { EVERYTHING } from './state-format.ts';
 
 const PAGE_BYTES = 4096;
 const folder = mkdtempSync(join(tmpdir(), 'quorate-reader-'));

@@ -4,11 +4,11 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { TestLogger } from '../../../test/support/storage.ts';
-import { LmdbStateTable } from './lmdb-state-table.ts';
-import { pageCacheOf } from './page-cache.ts';
-import { StateFiles } from './state-files.ts';
-import { EVERYTHING } from './state-format.ts';
+import { TestLogger } from '../../../../test/support/storage.ts';
+import { LmdbStateTable } from '../lmdb-state-table.ts';
+import { pageCacheOf } from '../page-cache.ts';
+import { StateFiles } from '../state-files.ts';
+import { EVERYTHING } from '../state-format.ts';
 
 const COUNT = 12;
 /** Long keys give the tree several levels. */

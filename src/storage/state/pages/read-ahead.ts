@@ -8,9 +8,9 @@
 
 import { readSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
-import type { ScanRange } from '../devices.ts';
-import { PAGE_HEADER_BYTES, type PageNode, readAt, rootOf, TreePage } from './lmdb-file.ts';
-import { isBefore } from './state-format.ts';
+import type { ScanRange } from '../../devices.ts';
+import { PAGE_HEADER_BYTES, type PageNode, readAt, rootOf, TreePage } from '../lmdb-file.ts';
+import { isBefore } from '../state-format.ts';
 
 /** Ends the descent if reused pages form a cycle. */
 export const DEPTH_MAX = 16;
