@@ -16,7 +16,6 @@ import { type CommitRetries, FreeListWorkarounds } from './free-list-workarounds
 import {
   addedByRemovalsMax,
   addedPagesMax,
-  checkHeader,
   countEntries,
   countPages,
   PAGE_HEADER_BYTES,
@@ -25,8 +24,9 @@ import {
   TABLE_KEY_BYTES_MAX,
   writtenPagesMax,
 } from './lmdb-file.ts';
+import type { Extent } from './pages/extents.ts';
 import { LargeValues } from './pages/large-values.ts';
-import type { Extent } from './pages/read-ahead.ts';
+import { checkHeader } from './pages/meta-pages.ts';
 import { EVERYTHING, isBefore, keyAfter } from './state-format.ts';
 
 export const STATE_FILE = 'state.mdb';

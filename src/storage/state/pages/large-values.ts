@@ -6,17 +6,18 @@
  * `./read-ahead.ts`, nothing that is read here is returned, so an error only costs time.
  */
 
-import { readSync } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
-import { latestRoot, META_BYTES, type PageNode, pageBytesOf, type Root, TreePage } from '../lmdb-file.ts';
-import { isBefore } from '../state-format.ts';
-import { DEPTH_MAX, type Extent, extentOf, readExtent, readExtentSync } from './read-ahead.ts';
+import { type Extent, extentOf, readExtent, readExtentSync } from './extents.ts';
+import type { Trees } from './meta-pages.ts';
+import { loadPageSync, loadTreesSync } from './page-loader.ts';
+import type { TreePage } from './tree-page.ts';
+import { leafOf, TreeWalk } from './tree-walk.ts';
 
 /** Kept pages save a search most of its system calls. */
 const KEPT_PAGES_MAX = 512;
 
 export class LargeValues {
-  private root: Root | undefined;
+  private trees: Trees | undefined;
   private readonly pages = new Map<number, TreePage>();
 
   constructor(
@@ -26,24 +27,20 @@ export class LargeValues {
 
   /** Call it after each commit, which changes the root, and may reuse pages. */
   forgetPages(): void {
-    this.root = undefined;
+    this.trees = undefined;
     this.pages.clear();
   }
 
   /** Undefined if the key is missing, or its value is within the leaf. */
   find(key: Uint8Array): Extent | undefined {
     try {
-      const { root, pageBytes } = this.currentRoot();
-      for (let number = root, depth = 0; number !== undefined; depth++) {
-        const page = this.page(number, depth);
-        const node = page.node(page.indexOf(key));
-        if (page.isLeaf) return Buffer.compare(node.key, key) === 0 ? extentOf(node, pageBytes) : undefined;
-        number = node.page;
-      }
+      const { root, pageBytes } = this.currentTrees();
+      const node = root === undefined ? undefined : leafOf(root, key, this.page).find(key);
+      return node && extentOf(node, pageBytes);
     } catch {
       this.onError();
+      return undefined;
     }
-    return undefined;
   }
 
   read(extent: Extent): Promise<void> {
@@ -75,54 +72,27 @@ export class LargeValues {
   /** Yields once for each entry of the range: undefined for a small one. */
   private *extentsIn(start: Uint8Array, end: Uint8Array, isReverse: boolean): Generator<Extent | undefined, undefined> {
     try {
-      const { root, pageBytes } = this.currentRoot();
-      for (const node of this.nodesBelow(root, 0, [start, end], isReverse))
-        if (!isBefore(node.key, start) && isBefore(node.key, end)) yield extentOf(node, pageBytes);
+      const { root, pageBytes } = this.currentTrees();
+      const walk = new TreeWalk(root, [start, end], isReverse);
+      for (const number of walk.pages())
+        for (const node of walk.enter(this.page(number))) yield extentOf(node, pageBytes);
     } catch {
       this.onError();
     }
   }
 
-  /** The entries within the bounds, and perhaps a neighbour at each end. */
-  private *nodesBelow(
-    number: number | undefined,
-    depth: number,
-    bounds: readonly [Uint8Array, Uint8Array],
-    isReverse: boolean,
-  ): Generator<PageNode, void> {
-    if (number === undefined) return;
-    const page = this.page(number, depth);
-    const [first, last] = [page.indexOf(bounds[0]), page.indexOf(bounds[1])];
-    for (let i = 0; i <= last - first; i++) {
-      const node = page.node(isReverse ? last - i : first + i);
-      if (page.isLeaf) yield node;
-      else yield* this.nodesBelow(node.page, depth + 1, bounds, isReverse);
-    }
+  private currentTrees(): Trees {
+    this.trees ??= loadTreesSync(this.file.fd);
+    return this.trees;
   }
 
-  private currentRoot(): Root {
-    if (this.root === undefined) {
-      const first = this.bytesAt(0, META_BYTES);
-      this.root = latestRoot(first, this.bytesAt(pageBytesOf(first), META_BYTES));
-    }
-    return this.root;
-  }
-
-  private page(number: number, depth: number): TreePage {
-    if (depth >= DEPTH_MAX) throw new Error('the pages of the tree form a cycle');
+  private readonly page = (number: number): TreePage => {
     let page = this.pages.get(number);
     if (page === undefined) {
-      const { pageBytes } = this.currentRoot();
-      page = new TreePage(this.bytesAt(number * pageBytes, pageBytes));
+      page = loadPageSync(this.file.fd, this.currentTrees(), number);
       if (this.pages.size >= KEPT_PAGES_MAX) this.pages.clear();
       this.pages.set(number, page);
     }
     return page;
-  }
-
-  private bytesAt(offset: number, length: number): Buffer {
-    const bytes = Buffer.allocUnsafe(length);
-    if (readSync(this.file.fd, bytes, 0, length, offset) < length) throw new Error('a page lies beyond the file');
-    return bytes;
-  }
+  };
 }

@@ -5,8 +5,10 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { DecodeError } from '../../../core/bytes.ts';
 import type { StateEntry } from '../../devices.ts';
+import { PAGE_HEADER_BYTES } from '../lmdb-file.ts';
 import { LmdbStateTable, STATE_FILE } from '../lmdb-state-table.ts';
 import { EVERYTHING } from '../state-format.ts';
+import { latestTrees } from './meta-pages.ts';
 import { StateFileReader } from './state-file-reader.ts';
 
 const PAGE_BYTES = 4096;
@@ -60,6 +62,19 @@ it('reads what LMDB reads', () => {
 it('rejects a file that is cut short at any page, or within one', () => {
   for (let end = 0; end < intact.length; end += PAGE_BYTES / 2)
     expect(entriesIn(intact.subarray(0, end)), `${end} bytes`).toBeUndefined();
+});
+
+it.each([
+  ['the root', (root: number) => root, 'form a cycle'],
+  ['a meta page', () => 0, 'not part of the tree'],
+  ['the last possible page', () => 2 ** 48 - 1, 'cut short'],
+])('rejects a branch that points to %s, in a lookup and in a scan', (_, childOf, reason) => {
+  const bytes = Buffer.from(intact);
+  const { root = 0 } = latestTrees(bytes, bytes.subarray(PAGE_BYTES));
+  const offsetsAt = root * PAGE_BYTES + PAGE_HEADER_BYTES;
+  bytes.writeUIntLE(childOf(root), offsetsAt + bytes.readUInt16LE(offsetsAt), 6);
+  expect(() => reading(bytes, (reader) => reader.get(keyOf(0)))).toThrow(reason);
+  expect(() => reading(bytes, (reader) => [...reader.entries()])).toThrow(reason);
 });
 
 it('returns as many entries as were stored, or rejects the file, after any change of a byte in a page', () => {

@@ -4,20 +4,14 @@
  * LMDB needs to write a lock file, and trusts the pages that it maps: a damaged or missing one ends the process with a
  * signal. So this follows the tree itself, and checks it on the way. The values have checksums of their own.
  */
-import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
+import { closeSync, fstatSync, openSync } from 'node:fs';
 import { DecodeError } from '../../../core/bytes.ts';
 import type { StateEntry } from '../../devices.ts';
-import {
-  latestTrees,
-  META_BYTES,
-  PAGE_HEADER_BYTES,
-  pageBytesOf,
-  TreePage,
-  type Trees,
-  valuePagesOf,
-} from '../lmdb-file.ts';
 import { isBefore } from '../state-format.ts';
-import { DEPTH_MAX } from './read-ahead.ts';
+import type { Trees } from './meta-pages.ts';
+import { cutShort, loadPageSync, loadTreesSync, loadValueSync } from './page-loader.ts';
+import type { LeafNode, TreePage } from './tree-page.ts';
+import { leafOf, TreeWalk } from './tree-walk.ts';
 
 /** A key of a branch has no value. It is after all keys to its left, and not after any to its right. */
 interface TreeKey {
@@ -42,9 +36,8 @@ export class StateFileReader {
 
   private constructor(private readonly descriptor: number) {
     this.fileBytes = fstatSync(descriptor).size;
-    const first = this.bytesAt(0, META_BYTES);
-    this.trees = latestTrees(first, this.bytesAt(pageBytesOf(first), META_BYTES));
-    if (this.fileBytes % this.trees.pageBytes !== 0) throw this.cutShort();
+    this.trees = loadTreesSync(descriptor);
+    if (this.fileBytes % this.trees.pageBytes !== 0) throw cutShort(descriptor);
     // The size proves little, because LMDB does not write last pages that are free. But the list of free pages is
     // written last, so it shows most cuts at once.
     for (const _ of this.keysBelow(this.trees.freeRoot));
@@ -52,14 +45,10 @@ export class StateFileReader {
 
   get(key: Uint8Array): Uint8Array | undefined {
     try {
-      for (let number = this.trees.root, depth = 0; number !== undefined; depth++) {
-        const page = this.page(number, depth);
-        const index = page.indexOf(key);
-        const node = page.node(index);
-        if (page.isLeaf) return Buffer.compare(node.key, key) === 0 ? this.valueAt(page, index) : undefined;
-        number = node.page;
-      }
-      return undefined;
+      if (this.trees.root === undefined) return undefined;
+      const leaf = leafOf(this.trees.root, key, (number) => this.page(number));
+      const node = leaf.find(key);
+      return node && this.valueAt(leaf, node);
     } catch (error) {
       throw explained(error);
     }
@@ -87,47 +76,23 @@ export class StateFileReader {
     closeSync(this.descriptor);
   }
 
-  private *keysBelow(number: number | undefined, depth = 0): Generator<TreeKey, void> {
-    if (number === undefined) return;
-    const page = this.page(number, depth);
-    for (const [index, { key, page: child }] of page.nodes().entries()) {
-      if (page.isLeaf) yield { key, value: this.valueAt(page, index) };
-      else {
-        if (index > 0) yield { key };
-        yield* this.keysBelow(child, depth + 1);
-      }
+  private *keysBelow(root: number | undefined): Generator<TreeKey, void> {
+    const walk = new TreeWalk(root);
+    for (const number of walk.pages()) {
+      const key = walk.branchKey;
+      if (key !== undefined) yield { key };
+      const page = this.page(number);
+      for (const node of walk.enter(page)) yield { key: node.key, value: this.valueAt(page, node) };
     }
   }
 
-  private page(number: number, depth: number): TreePage {
-    if (depth >= DEPTH_MAX) throw new DecodeError('its pages form a cycle');
-    const { pageBytes } = this.trees;
-    return new TreePage(this.bytesAt(number * pageBytes, pageBytes));
+  private page(number: number): TreePage {
+    return loadPageSync(this.descriptor, this.trees, number);
   }
 
-  private valueAt(leaf: TreePage, index: number): Uint8Array {
-    const { page, valueBytes } = leaf.node(index);
-    if (page === undefined) return leaf.smallValue(index);
-    const offset = page * this.trees.pageBytes;
-    // Checked first, because a damaged length would allocate gigabytes.
-    if (PAGE_HEADER_BYTES + valueBytes > valuePagesOf(this.bytesAt(offset, PAGE_HEADER_BYTES)) * this.trees.pageBytes)
-      throw new DecodeError('a value is longer than its pages');
-    return this.bytesAt(offset + PAGE_HEADER_BYTES, valueBytes);
-  }
-
-  private bytesAt(offset: number, length: number): Buffer {
-    if (offset + length > this.fileBytes) throw this.cutShort();
-    const bytes = Buffer.allocUnsafe(length);
-    for (let done = 0; done < length; ) {
-      const read = readSync(this.descriptor, bytes, done, length - done, offset + done);
-      if (read === 0) throw this.cutShort();
-      done += read;
-    }
-    return bytes;
-  }
-
-  private cutShort(): DecodeError {
-    return new DecodeError(`its state file seems cut short: expected more than ${this.fileBytes} bytes`);
+  private valueAt(leaf: TreePage, node: LeafNode): Uint8Array {
+    if (node.page === undefined) return leaf.smallValue(node);
+    return loadValueSync(this.descriptor, this.trees, node.page, node.valueBytes, this.fileBytes);
   }
 }
 
