@@ -172,6 +172,27 @@ test('a pipelined batch does not outwait its default timeout, since its client m
 });
 
 test.each([
+  { client: 'still waits', query: '', isClosed: false, status: 204 },
+  { client: 'has closed its side', query: '', isClosed: true, status: 503 },
+  { client: 'has sent that timeout', query: '?timeout=2s', isClosed: false, status: 503 },
+])('an item that was queued beyond the default timeout gets $status if its client $client', async (row) => {
+  const clock = new ManualClock();
+  const http = await startHttp(new MemoryNodeApi(), {}, { clock });
+  onTestFinished(() => http.server.close());
+  const writeAll = http.store.writeAll.bind(http.store);
+  vi.spyOn(http.store, 'writeAll').mockImplementationOnce((requests) => {
+    clock.advance(5000);
+    return writeAll(requests);
+  });
+  const socket = connectTo(http.port);
+  const batch = batchOf(1000, '"op":"put","value":"v"');
+  const responses = readResponses(socket, requestBytes('POST', `/v1/batch/b${row.query}`, [JSON_BODY], batch));
+  if (row.isClosed) socket.end();
+  expect((await responses)[0]?.json()).toHaveProperty('items[999].status', row.status);
+  expect((await http.request('GET', '/v1/kv/b/k999')).status).toBe(row.status === 204 ? 200 : 404);
+});
+
+test.each([
   ['?timeout=10s', 10_000 - BUSY_LEASE_MS],
   ['', 2000],
 ])('after its wait, the reads of a batch with the query "%s" have %i ms', async (query, leftMs) => {
