@@ -3,7 +3,6 @@ import { TickQueue } from '../scheduling/tick-queue.ts';
 import type { Bearer } from '../serving/guard.ts';
 import type { WritePiece } from '../serving/piece-write.ts';
 import { Service, type ServiceOptions } from '../serving/service.ts';
-import { NEGLIGIBLE_WAIT_MS, timeLeft } from '../serving/socket-backlog.ts';
 import type { SupervisedProcess } from '../serving/supervised-process.ts';
 import { WriteThrottle } from './batch/write-throttle.ts';
 import { type OriginOptions, OriginPolicy } from './browser/origin-policy.ts';
@@ -92,22 +91,6 @@ export class HttpContext extends Service<HttpOptions> {
   get creation(): string {
     this.creationTag ??= creationTag(this.api.clusterId());
     return this.creationTag;
-  }
-
-  /** How long the request may have waited so far, in its socket or here. */
-  waitedMs({ sentMs }: Pick<RequestContext, 'sentMs'>): number {
-    const waitedMs = Math.floor(this.options.clock.monotonicMs() - sentMs);
-    return waitedMs < NEGLIGIBLE_WAIT_MS ? 0 : waitedMs;
-  }
-
-  /** The rest of a change's timeout, counted from when it may have been sent. Call it last. Errors: not-ready. */
-  timeLeft(ctx: Pick<RequestContext, 'sentMs'>, timeoutMs: number): number {
-    return timeLeft(timeoutMs, this.waitedMs(ctx));
-  }
-
-  /** A retry's `Idempotency-Age` by now. With a lower one, its receipt could be missed (rule apply-write-once). */
-  ageNow(sentAgeMs: number | undefined, sentMs: number): number | undefined {
-    return sentAgeMs && sentAgeMs + this.waitedMs({ sentMs });
   }
 
   /** Why the node is not ready yet. Undefined once it has been ready: later problems show in each response. */

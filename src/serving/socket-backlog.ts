@@ -1,4 +1,3 @@
-import { StoreError } from '../contracts/errors.ts';
 import type { PauseDetector } from '../membership/failure-detection/heartbeats.ts';
 
 /** A client's socket. */
@@ -112,14 +111,4 @@ export class SocketBacklog {
     if (hasNewMarks && this.isPolling) setImmediate(this.poll);
     else if (this.isPolling) setTimeout(() => setImmediate(this.poll), POLL_MS);
   };
-}
-
-/**
- * The rest of a change's timeout after `waitedMs`. No change starts after its deadline (rule no-late-writes): the
- * client may have retried it elsewhere, and others may have written since. Errors: not-ready.
- */
-export function timeLeft(timeoutMs: number, waitedMs: number): number {
-  if (waitedMs < timeoutMs) return timeoutMs - waitedMs;
-  const detail = 'the request may have timed out before it began; nothing was done';
-  throw new StoreError('not-ready', detail, { outcome: 'not_applied' });
 }

@@ -5,12 +5,16 @@ import { KeyQueue } from '../../src/redis/keys/key-queue.ts';
 import { encodeReply } from '../../src/redis/protocol/reply.ts';
 import { RedisServer } from '../../src/redis/server.ts';
 import { TickBudget } from '../../src/scheduling/tick-budget.ts';
+import { RequestDeadline } from '../../src/serving/request-deadline.ts';
 import { Service } from '../../src/serving/service.ts';
 import { MemoryNodeApi } from '../../src/testing/memory-node-api.ts';
 import { httpOptions } from './http-server.ts';
 import type { InProcessCluster } from './in-process-cluster.ts';
 
 export type RedisConnection = (...words: readonly string[]) => Promise<string>;
+
+/** The deadline of a command that has not waited in its socket. */
+export const JUST_SENT = new RequestDeadline({ monotonicMs: () => 0 }, 0, 0);
 
 /** What the Redis connections of a running node share. */
 export function redisDepsOf(cluster: InProcessCluster, id: string): RedisServer['deps'] {
@@ -24,7 +28,13 @@ export function redisDepsOf(cluster: InProcessCluster, id: string): RedisServer[
 export function connectRedis(cluster: InProcessCluster, id: string): RedisConnection {
   const deps = redisDepsOf(cluster, id);
   const queue = new KeyQueue({ ...deps, written: () => {}, hasCapacity: () => true });
-  const origin = { waitedMs: () => 0, quit: () => {}, setBlocked: () => {}, push: () => false, destroy: () => {} };
+  const origin = {
+    deadline: () => JUST_SENT,
+    quit: () => {},
+    setBlocked: () => {},
+    push: () => false,
+    destroy: () => {},
+  };
   const runner = new CommandRunner(deps, new Session(1), queue, origin);
   return (...words) =>
     new Promise((resolve) => {

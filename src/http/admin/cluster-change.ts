@@ -8,7 +8,7 @@ type ChangeContext = AdminContext & { req: { valid(target: 'query'): { timeout?:
 
 /** The rest of a change's timeout. Call it once the whole request has been read. Errors: not-ready. */
 export function timeLeft({ env: { http, ctx } }: AdminContext, timeoutMs?: number): number {
-  return http.timeLeft(ctx, timeoutMs ?? http.options.limits.requestTimeoutMs);
+  return ctx.deadline.leftForChange(timeoutMs, http.options.limits.requestTimeoutMs);
 }
 
 /** Makes a change of the cluster state within the request's timeout, and responds with 204. */

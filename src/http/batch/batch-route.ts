@@ -15,7 +15,7 @@ import type { RequestContext } from '../request/request-context.ts';
 import type { RequestHeaders } from '../request/request-headers.ts';
 import { badHeader, rejectContentEncoding } from '../request/request-headers.ts';
 import { BATCH_PREFIX, decodeBucket } from '../request/request-target.ts';
-import { backlogCheck, defaultTimeoutMs, extensionSince, takeTurn } from '../request/request-turn.ts';
+import { backlogCheck, defaultTimeoutMs, takeTurn } from '../request/request-turn.ts';
 import { rejectConditionalWrite } from '../request/write-condition.ts';
 import { JSON_TYPE, LINES_TYPE } from '../response/representations.ts';
 import { sendBytes } from '../response/response.ts';
@@ -109,7 +109,7 @@ async function serveBatch(runner: BatchRunner, format: Format): Promise<void> {
     const waitMsMax = longestWaitMs('batches', parameters.timeoutMs, defaultMs);
     await waitForDisk(http, ctx, body.length, arrivedMs + waitMsMax - clock.monotonicMs());
   }
-  const running = runAll(runner, items, defaultMs + extensionSince(http, ctx, arrivedMs), bytesMax);
+  const running = runAll(runner, items, defaultMs + ctx.deadline.extensionSince(arrivedMs, ctx), bytesMax);
   ctx.grant?.release();
   const done = await running;
   const failed = done.find((outcome) => outcome.kind === 'failed');

@@ -103,10 +103,9 @@ class RunningItem implements Work {
   ) {
     const { http, ctx } = runner;
     const { timeoutMs } = runner.parameters;
-    const ofReadMs = timeoutMs === undefined ? 0 : ctx.queuedMs;
-    const waitedMs = item.change === undefined ? ofReadMs : http.waitedMs(ctx);
-    this.timeoutMs = (timeoutMs ?? defaultMs) - waitedMs;
-    this.deadlineMs = http.options.clock.monotonicMs() + (timeoutMs ?? TIMEOUT_MS_MAX) - waitedMs;
+    const spentMs = ctx.deadline.spentByItem(item.change !== undefined, timeoutMs);
+    this.timeoutMs = (timeoutMs ?? defaultMs) - spentMs;
+    this.deadlineMs = http.options.clock.monotonicMs() + (timeoutMs ?? TIMEOUT_MS_MAX) - spentMs;
   }
 
   queue(): void {
@@ -162,7 +161,7 @@ class RunningItem implements Work {
         sloppy,
         ttlMs,
         idempotencyKey,
-        ageMs: http.ageNow(ageMs, ctx.headSentMs),
+        ageMs: ctx.deadline.ageNow(ageMs),
         returnValue,
         explain,
         traceparent,

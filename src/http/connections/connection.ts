@@ -3,6 +3,7 @@ import { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { StoreError } from '../../contracts/errors.ts';
 import { invariant } from '../../core/invariant.ts';
+import { RequestDeadline } from '../../serving/request-deadline.ts';
 import type { HttpContext } from '../http-context.ts';
 import { PARSED_HEAD_BYTES_MAX } from '../http-limits.ts';
 import { RequestContext } from '../request/request-context.ts';
@@ -135,7 +136,8 @@ export class Connection {
     const isFirst = this.current === undefined && this.waiting.length === 0;
     this.isPipelined ||= !isFirst;
     if (this.isDone || (this.isClosing && this.headBytes === 0)) return;
-    const ctx = new RequestContext(this, incoming, outgoing, awaitsContinue, this.readMs, this.readSentMs);
+    const deadline = new RequestDeadline(this.http.options.clock, this.readSentMs, this.readMs);
+    const ctx = new RequestContext(this, incoming, outgoing, awaitsContinue, this.readMs, deadline);
     const offerBytes = bytesOfUpgradeOffer(incoming);
     this.offerBytesLeft = offerBytes === undefined ? undefined : offerBytes - this.headBytes;
     this.headBytes = 0;
@@ -264,7 +266,7 @@ export class Connection {
     this.readSentMs = Math.min(http.backlog.sentMs(this.socket, this.readMs), this.deferredSentMs ?? this.readMs);
     this.bufferedMs = Math.max(this.readMs - this.readSentMs, this.hasUnreadBody ? this.bufferedMs : 0);
     if (this.offerBytesLeft !== undefined) this.offerBytesLeft -= bytes.length;
-    if (newest?.incoming.complete === false) newest.sentMs = this.readSentMs;
+    if (newest?.incoming.complete === false) newest.deadline.notePart(this.readSentMs);
     else if (this.allowsEmptyLine && bytes.length === 2 && bytes.toString() === '\r\n') this.allowsEmptyLine = false;
     else this.headBytes += bytes.length;
   }

@@ -11,7 +11,7 @@ import { rejectBody } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { ageOf, type RequestHeaders, traceparentOf } from '../request/request-headers.ts';
 import type { ObjectAddress } from '../request/request-target.ts';
-import { defaultTimeoutMs, readTimeoutMs, takeTurn } from '../request/request-turn.ts';
+import { defaultTimeoutMs, takeTurn } from '../request/request-turn.ts';
 import { rejectConditionalRead } from '../request/write-condition.ts';
 import { DEFAULT_CONTENT_TYPE } from '../response/representations.ts';
 
@@ -44,7 +44,7 @@ export async function admittedRead(
   if (ctx.hasBody) await rejectBody(http, ctx);
   const turn = keyTurn(http, ctx, bucket, parameters);
   if (turn !== undefined) await turn;
-  const timeoutMs = readTimeoutMs(http, ctx, parameters.timeoutMs);
+  const timeoutMs = ctx.deadline.leftForRead(parameters.timeoutMs, http.options.limits.requestTimeoutMs);
   return { bucket, key, timeoutMs, r, pr, sloppy, dot, explain, traceparent: traceparentOf(ctx.headers) };
 }
 
@@ -58,8 +58,8 @@ export function writeRequest(
   condition: Condition | undefined,
 ): WriteRequest {
   const { r, w, pw, sloppy, returnValue, explain, ttlMs } = parameters;
-  const { headers } = ctx;
-  const timeoutMs = http.timeLeft(ctx, parameters.timeoutMs ?? defaultTimeoutMs(http, ctx.heldBytes) + ctx.extensionMs);
+  const { headers, deadline } = ctx;
+  const timeoutMs = deadline.leftForChange(parameters.timeoutMs, defaultTimeoutMs(http, ctx.heldBytes));
   const { causalContext: context, idempotencyKey } = headers;
   const traceparent = traceparentOf(headers);
   // One literal: two that are spread into one object take 2.7 us more.
@@ -78,7 +78,7 @@ export function writeRequest(
     explain,
     ttlMs,
     idempotencyKey,
-    ageMs: http.ageNow(ageOf(headers), ctx.headSentMs),
+    ageMs: deadline.ageNow(ageOf(headers)),
     traceparent,
   };
 }

@@ -8,7 +8,7 @@ import { LIST_LIMIT_MAX, listParameters } from '../request/query-parameters.ts';
 import { rejectBody } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { decodeBucket, KV_PREFIX } from '../request/request-target.ts';
-import { readTimeoutMs, takeTurn } from '../request/request-turn.ts';
+import { takeTurn } from '../request/request-turn.ts';
 import { rejectConditionalRead } from '../request/write-condition.ts';
 import { JSON_TYPE, LINES_TYPE, listedEtag, preferredType, siblingJson } from '../response/representations.ts';
 import { sendBytes, sendEmpty, sendHead } from '../response/response.ts';
@@ -25,14 +25,15 @@ export function listPermission({ path, query }: RequestContext): Permission {
 export async function serveList(http: HttpContext, ctx: RequestContext): Promise<void> {
   rejectConditionalRead(ctx.headers);
   const bucket = decodeBucket(ctx.path.slice(KV_PREFIX.length));
-  const { limit, timeoutMs: sentMs, ...query } = listParameters(ctx.query);
+  const { limit, timeoutMs, ...query } = listParameters(ctx.query);
   await rejectBody(http, ctx);
   const type = preferredType(ctx.headers.accept, [JSON_TYPE, LINES_TYPE]);
   if (type === undefined)
     throw new StoreError('not-acceptable', `expected ${JSON_TYPE} or ${LINES_TYPE}`, { field: 'Accept' });
-  const request = { ...query, bucket, timeoutMs: readTimeoutMs(http, ctx, sentMs), limit: limit ?? LIST_LIMIT_MAX };
-  await takeTurn(http, ctx, listingDemand(request, http.api.keys), sentMs);
-  const page = await http.api.keys.list({ ...request, timeoutMs: readTimeoutMs(http, ctx, sentMs) });
+  const leftMs = (): number => ctx.deadline.leftForRead(timeoutMs, http.options.limits.requestTimeoutMs);
+  const request = { ...query, bucket, timeoutMs: leftMs(), limit: limit ?? LIST_LIMIT_MAX };
+  await takeTurn(http, ctx, listingDemand(request, http.api.keys), timeoutMs);
+  const page = await http.api.keys.list({ ...request, timeoutMs: leftMs() });
   const texts = await encodeEntries(http, page.entries, type === JSON_TYPE && !request.values);
   http.recheckPermission(ctx);
   const headers = [...http.newHeaders(), 'Content-Type', type, 'Vary', 'Accept'];

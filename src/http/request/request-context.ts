@@ -4,6 +4,7 @@ import type { StoreError } from '../../contracts/errors.ts';
 import type { Permission } from '../../core/access/access-rules.ts';
 import type { Grant } from '../../serving/admission/work.ts';
 import type { AuthState } from '../../serving/guard.ts';
+import type { RequestDeadline } from '../../serving/request-deadline.ts';
 import { credentialsIn, noHeaders, type RequestHeaders } from './request-headers.ts';
 import { type Area, areaOf, splitTarget } from './request-target.ts';
 
@@ -27,8 +28,6 @@ export class RequestContext {
   readonly area: Area;
   readonly query: string | undefined;
   readonly socket: Socket;
-  /** The earliest time at which the client may have sent the head. */
-  readonly headSentMs: number;
   /** Whether the client wants the connection to stay open. */
   readonly wantsKeepAlive: boolean;
   /** Whether the client has disconnected before its response was complete. */
@@ -46,10 +45,6 @@ export class RequestContext {
   heldBytes = 0;
   /** Its seats, once it has been admitted. */
   grant: Grant | undefined;
-  /** How long it has waited for those seats. */
-  queuedMs = 0;
-  /** The part of its wait for those seats that does not count towards its default timeout. */
-  extensionMs = 0;
   /** Rejects the body that is being read; undefined if none is. */
   failBody: ((error: StoreError) => void) | undefined;
   /** Why the rest of the body will never arrive, for a route that begins to read it later. */
@@ -65,13 +60,11 @@ export class RequestContext {
     readonly outgoing: ServerResponse,
     private awaitsContinue: boolean,
     public startedMs: number,
-    /** The earliest time at which the client may have sent the latest part of the request. */
-    public sentMs: number,
+    readonly deadline: RequestDeadline,
   ) {
     this.target = incoming.url ?? '';
     const { path, query } = splitTarget(this.target);
     this.method = incoming.method ?? '';
-    this.headSentMs = sentMs;
     this.path = path;
     this.area = areaOf(path);
     this.query = query;
@@ -103,7 +96,7 @@ export class RequestContext {
 
   /** More of a streamed body is consumed: the time for which it was held back does not count as waiting. */
   noteArrival(): void {
-    if (!this.socket.destroyed) this.sentMs = this.connection.sentMs();
+    if (!this.socket.destroyed) this.deadline.notePart(this.connection.sentMs());
   }
 
   /**

@@ -1,4 +1,4 @@
-/** How an HTTP request asks for admission, and what its wait does to its timeout. */
+/** How an HTTP request asks for admission. */
 
 import { TIMEOUT_MS_MAX } from '../../core/timeout.ts';
 import type { Demand } from '../../serving/admission/demand.ts';
@@ -39,13 +39,9 @@ async function waitForTurn(
   demand: Demand,
   timeoutMs: number | undefined,
 ): Promise<void> {
-  const { clock } = http.options;
-  const fromMs = clock.monotonicMs();
   const defaultMs = defaultTimeoutMs(http, ctx.heldBytes);
   const isExtended = outwaitsDefault(demand.kind);
-  const unseenMs = http.waitedMs(ctx);
-  // The timeout of a write counts from when it may have been sent.
-  const leftMs = timeoutMs && timeoutMs - Math.max(ctx.queuedMs, isExtended ? unseenMs : 0);
+  const { unseenMs, leftMs } = ctx.deadline.enterQueue(timeoutMs, isExtended);
   const turn = new Promise<Grant>((start, reject) =>
     http.admission.queueRequest(demand, {
       start,
@@ -58,20 +54,9 @@ async function waitForTurn(
     }),
   );
   ctx.grant = await http.budget.whileQueued(ctx, turn);
-  ctx.queuedMs += Math.floor(clock.monotonicMs() - fromMs);
-  if (isExtended) ctx.extensionMs = extensionSince(http, ctx, fromMs);
+  ctx.deadline.leaveQueue(ctx, isExtended);
   if (ctx.socket.destroyed) throw new ClientGone();
   http.recheckPermission(ctx);
-}
-
-/** What a wait adds to the default timeout: nothing if the client may have given up meanwhile (rule no-late-writes). */
-export function extensionSince(http: HttpContext, ctx: RequestContext, fromMs: number): number {
-  return http.waitedMs(ctx) === 0 ? 0 : Math.floor(ctx.clientWaitedMs(fromMs));
-}
-
-/** The time that a read has after its turn. A timeout that the client has sent includes the wait; the default does not. */
-export function readTimeoutMs(http: HttpContext, { queuedMs }: RequestContext, sentMs: number | undefined): number {
-  return sentMs === undefined ? http.options.limits.requestTimeoutMs : Math.max(1, sentMs - queuedMs);
 }
 
 /**

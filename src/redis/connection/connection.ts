@@ -3,7 +3,7 @@ import { TLSSocket } from 'node:tls';
 import { StoreError } from '../../contracts/errors.ts';
 import { commandsDemand } from '../../serving/admission/demand.ts';
 import type { Grant } from '../../serving/admission/work.ts';
-import { NEGLIGIBLE_WAIT_MS } from '../../serving/socket-backlog.ts';
+import { RequestDeadline } from '../../serving/request-deadline.ts';
 import type { Waiter } from '../blocking/waiter.ts';
 import { CommandRunner, type RunnerDeps } from '../dispatch/command-runner.ts';
 import { interpret } from '../dispatch/interpreter.ts';
@@ -64,7 +64,8 @@ export class Connection {
   private pushed = '';
   private requestBytes = 0;
   private replyBytes = 0;
-  private waitedMs = 0;
+  /** That of the latest read. Each command keeps the one that it has arrived with. */
+  private deadline: RequestDeadline;
   /** `needed`: a request has begun, and asks for admission once the commands of the current read are in the queue. */
   private turn: 'needed' | 'awaited' | 'granted' = 'granted';
   private isPaused = false;
@@ -91,6 +92,7 @@ export class Connection {
     const name = socket instanceof TLSSocket ? socket.servername || undefined : undefined;
     this.session = new Session(id, { name, address: socket.remoteAddress });
     this.parser = new RequestParser(UNAUTHENTICATED_LIMITS);
+    this.deadline = new RequestDeadline(service.options.clock, 0, 0);
     const written = (owners: number): void => {
       this.session.owners = owners;
     };
@@ -102,7 +104,7 @@ export class Connection {
       hasCapacity: (command) => this.hasCapacity(command),
     });
     const origin = {
-      waitedMs: () => this.waitedMs,
+      deadline: () => this.deadline,
       quit: () => this.quit(),
       push: (text: string) => this.push(text),
       destroy: () => this.destroy(),
@@ -135,8 +137,7 @@ export class Connection {
     if (this.isEnding) return;
     const { clock } = this.deps.service.options;
     const nowMs = clock.monotonicMs();
-    const waitedMs = nowMs - this.deps.service.backlog.sentMs(this.socket, nowMs);
-    this.waitedMs = waitedMs < NEGLIGIBLE_WAIT_MS ? 0 : waitedMs;
+    this.deadline = new RequestDeadline(clock, this.deps.service.backlog.sentMs(this.socket, nowMs), nowMs);
     try {
       this.setLimits();
       this.parser.push(chunk, (request) => this.take(request));
@@ -395,7 +396,7 @@ export class Connection {
     service.admission.queueRequest(demand, {
       timeoutMs: () => undefined,
       defaultTimeoutMs: requestTimeoutMs,
-      unseenMs: this.waitedMs,
+      unseenMs: this.deadline.inSocketMs,
       isClientClosed: () => this.isDisconnected,
       start: (granted) => this.admit(granted),
       reject: (error) => this.reject(error),

@@ -1,4 +1,5 @@
 import { StoreError } from '../../contracts/errors.ts';
+import type { RequestDeadline } from '../../serving/request-deadline.ts';
 import type { Service } from '../../serving/service.ts';
 import type { Waiter } from '../blocking/waiter.ts';
 import type { WaitingClients } from '../blocking/waiting-clients.ts';
@@ -50,8 +51,8 @@ export interface RunnerDeps {
 
 /** The connection, as far as commands need it. */
 export interface Origin extends PushTarget {
-  /** How long the commands may have waited already because the process was paused. */
-  waitedMs(): number;
+  /** That of the commands that were read last. */
+  deadline(): RequestDeadline;
   quit(): void;
   setBlocked(waiter: Waiter | undefined): void;
 }
@@ -195,11 +196,11 @@ export class CommandRunner {
   /** Authorizes access to a key. Errors: {@link CommandError} for an invalid key; `unauthorized`, `forbidden`. */
   private targetOf(name: string, kind: 'read' | 'write'): Target {
     const { session } = this;
-    const waitedMs = this.origin.waitedMs();
+    const deadline = this.origin.deadline();
     const { bucket, version, isReadOnly } = session;
     const key = keyOf(name);
     this.deps.service.guard?.check(session, () => ({ kind, bucket, prefix: key }));
-    return { bucket, key, version, isReadOnly, waitedMs };
+    return { bucket, key, version, isReadOnly, deadline };
   }
 
   runOnDatabase(run: SpaceCommand, { access, isForAll }: DatabaseScope, args: readonly string[], done: Done): void {

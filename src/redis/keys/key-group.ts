@@ -125,10 +125,9 @@ export class KeyGroup implements Work {
 
   private get timeoutMs(): number {
     const { clock, limits } = this.queue.deps.service.options;
-    const { waitedMs } = this.target;
     const sinceMs = Math.max(this.addedMs, this.queue.servedMs);
-    const leftMs = WAIT_MS_MAX - waitedMs - (clock.monotonicMs() - sinceMs);
-    return Math.min(limits.requestTimeoutMs - waitedMs, leftMs);
+    const leftMs = WAIT_MS_MAX - (clock.monotonicMs() - sinceMs);
+    return this.target.deadline.leftForCommand(Math.min(limits.requestTimeoutMs, leftMs));
   }
 
   private write(): void {

@@ -1,4 +1,5 @@
 import type { Semaphore } from '../../core/semaphore.ts';
+import type { RequestDeadline } from '../../serving/request-deadline.ts';
 import type { Service } from '../../serving/service.ts';
 import type { Step } from '../commands/command.ts';
 import type { Reply, RespVersion } from '../protocol/reply.ts';
@@ -17,8 +18,7 @@ export interface Target {
   readonly version: RespVersion;
   /** Reads query only one owner, and may be stale. */
   readonly isReadOnly: boolean;
-  /** How long the client may have waited already because the process was paused. */
-  readonly waitedMs: number;
+  readonly deadline: RequestDeadline;
 }
 
 export const keyIdOf = ({ bucket, key }: Target): string => `${bucket}\0${key}`;

@@ -7,12 +7,12 @@ import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/single-key.ts';
 import { KeyQueue } from '../../../src/redis/keys/key-queue.ts';
 import type { Task } from '../../../src/redis/keys/task.ts';
 import { encodeReply } from '../../../src/redis/protocol/reply.ts';
-import { redisDepsOf } from '../../support/cluster-redis.ts';
+import { JUST_SENT, redisDepsOf } from '../../support/cluster-redis.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 
 /** Free space of a test disk, whose reserve is 54 MB. */
 const IN_RESERVE = 40e6;
-const target = { bucket: 'redis', key: 'k', version: 2, isReadOnly: false, waitedMs: 0 } as const;
+const target = { bucket: 'redis', key: 'k', version: 2, isReadOnly: false, deadline: JUST_SENT } as const;
 
 /** The clients use a node that is not an owner of the key. */
 async function start() {

@@ -6,6 +6,7 @@ import { updateOf } from '../../../src/redis/keys/update.ts';
 import { KeyAccess } from '../../../src/redis/procedures/procedure.ts';
 import { encodeReply } from '../../../src/redis/protocol/reply.ts';
 import { MemoryNodeApi } from '../../../src/testing/memory-node-api.ts';
+import { JUST_SENT } from '../../support/cluster-redis.ts';
 import { httpOptions } from '../../support/http-server.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isReply } from '../../support/messages.ts';
@@ -34,7 +35,7 @@ async function run(line: string, id: string = 'n1'): Promise<string> {
     return '';
   }
   const service = { api, options: { ...httpOptions(new MemoryNodeApi()), clock: cluster.clock } };
-  const target = { bucket: 'redis', version: 2, isReadOnly: false, waitedMs: 0 } as const;
+  const target = { bucket: 'redis', version: 2, isReadOnly: false, deadline: JUST_SENT } as const;
   const targets = new Map([...procedure.reads, ...procedure.writes].map((key) => [key, { ...target, key }]));
   const access = new KeyAccess({ service, buckets: new Buckets(api, cluster.clock), written: () => {} }, targets);
   return encodeReply(await procedure.run(access), 2).trim();

@@ -5,7 +5,7 @@ import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/single-key.ts';
 import { KEY_ROWS } from '../../../src/redis/dispatch/key-rows.ts';
 import { updateOf } from '../../../src/redis/keys/update.ts';
 import { encodeReply } from '../../../src/redis/protocol/reply.ts';
-import { redisDepsOf } from '../../support/cluster-redis.ts';
+import { JUST_SENT, redisDepsOf } from '../../support/cluster-redis.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isChanged, isReply } from '../../support/messages.ts';
 import { get } from '../../support/requests.ts';
@@ -30,7 +30,7 @@ function begin(id: string, line: string): Waiter {
   const call = KEY_ROWS[name]?.blocking?.(words, name);
   const all = clients.get(id);
   if (call === undefined || all === undefined) throw new Error(line);
-  const target = { bucket: 'redis', version: 2, isReadOnly: false, waitedMs: 0 } as const;
+  const target = { bucket: 'redis', version: 2, isReadOnly: false, deadline: JUST_SENT } as const;
   const keys = call.keys.map((key) => ({ name: call.name, args: call.argsFor(key), target: { ...target, key } }));
   return all.begin(keys, call.timeoutMs, () => {});
 }

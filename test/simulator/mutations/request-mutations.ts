@@ -304,7 +304,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'what has waited at a node that stood still passes for new',
     rule: 'no-late-writes',
-    file: 'serving/socket-backlog.js',
+    file: 'serving/request-deadline.js',
     find: 'if (waitedMs < timeoutMs)',
     replace: 'if (timeoutMs > 0) return timeoutMs; if (waitedMs < timeoutMs)',
     checkers: ['deadlines'],

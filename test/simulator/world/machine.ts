@@ -14,7 +14,7 @@ import type { SyncLimits } from '../../../src/repair/anti-entropy/messages/sent-
 import type { StoredHint } from '../../../src/replica/hints/hint-store.ts';
 import type { ClientWrite } from '../../../src/replica/writes/client-write.ts';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '../../../src/rpc/protocol.ts';
-import { timeLeft } from '../../../src/serving/socket-backlog.ts';
+import { timeLeft } from '../../../src/serving/request-deadline.ts';
 import { openStore } from '../../../src/storage/open-store.ts';
 import type { Hashes } from '../../../src/system/hash.ts';
 import { tokenMacs } from '../../../src/system/token-mac.ts';
