@@ -37,6 +37,16 @@ it('no write of a pipeline is begun after a pause that was longer than its timeo
   expect(writes()).toEqual([]);
 });
 
+it.each(['RENAME list other', 'COPY list other', 'SUNIONSTORE list set', 'BLPOP list 1', 'FLUSHDB'])(
+  '%s is not begun after such a pause either',
+  async (command) => {
+    await client.ask('RPUSH list item');
+    clock.advance(TIMEOUT_MS + 1);
+    expect(await client.ask(command)).toContain('timed out before it began');
+    expect(await client.ask('LLEN list', 'EXISTS other')).toBe(':1\r\n:0\r\n');
+  },
+);
+
 it('a shorter pause is taken from the timeout of each write', async () => {
   clock.advance(1500);
   await client.ask('SET a v', 'SET b v');
@@ -44,6 +54,13 @@ it('a shorter pause is taken from the timeout of each write', async () => {
     ['a', TIMEOUT_MS - 1500],
     ['b', TIMEOUT_MS - 1500],
   ]);
+});
+
+it('a shorter pause is taken from the timeout of a command that writes several keys', async () => {
+  const write = vi.spyOn(store, 'write');
+  clock.advance(1500);
+  await client.ask('COPY before other');
+  expect(write.mock.calls.map(([{ timeoutMs }]) => timeoutMs)).toEqual([TIMEOUT_MS - 1500]);
 });
 
 it('a write is not begun once it has waited for a minute behind commands that failed', async () => {

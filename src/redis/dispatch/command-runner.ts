@@ -9,6 +9,7 @@ import { CommandGate } from '../connection/command-gate.ts';
 import type { Session } from '../connection/session.ts';
 import type { SessionCommand } from '../connection/session-commands.ts';
 import type { Buckets } from '../keys/buckets.ts';
+import { LATE } from '../keys/key-group.ts';
 import { keyOf } from '../keys/key-names.ts';
 import type { KeyPlan, KeyStep } from '../keys/key-plan.ts';
 import type { KeyQueue } from '../keys/key-queue.ts';
@@ -223,15 +224,16 @@ export class CommandRunner {
         return error instanceof StoreError ? failureOf(error, access === 'write') : this.failureOf(error);
       }
     };
-    this.queue.addExclusive(work, done);
+    this.runExclusive(work, done, { isWrite: access === 'write' });
   }
 
   private runProcedure(procedure: Procedure, done: Done): void {
     const { reads, writes } = procedure;
     const targets = new Map(reads.map((key) => [key, this.targetOf(key, 'read')]));
     for (const key of writes) targets.set(key, this.targetOf(key, 'write'));
-    const work = () => runProcedure(procedure, targets, this.queue.deps).catch((error) => this.failureOf(error));
-    this.queue.addExclusive(work, done);
+    const work = (timeoutMs: number) =>
+      runProcedure(procedure, targets, this.queue.deps, timeoutMs).catch((error) => this.failureOf(error));
+    this.runExclusive(work, done, { isWrite: writes.length > 0 });
   }
 
   private block({ name, keys, argsFor, timeoutMs }: BlockingCall, done: Done): void {
@@ -257,7 +259,18 @@ export class CommandRunner {
         return this.failureOf(error);
       }
     };
-    this.queue.addExclusive(work, done);
+    this.runExclusive(work, done, { isWrite: true });
+  }
+
+  /** A write that may have timed out in its socket is not begun (rule no-late-writes). */
+  private runExclusive(
+    work: (timeoutMs: number) => Promise<Reply>,
+    done: Done,
+    { isWrite }: { isWrite: boolean },
+  ): void {
+    const { requestTimeoutMs } = this.deps.service.options.limits;
+    const timeoutMs = isWrite ? this.origin.deadline().leftForCommand(requestTimeoutMs) : requestTimeoutMs;
+    this.queue.addExclusive(async () => (timeoutMs < 1 ? failureOf(LATE, false) : work(timeoutMs)), done);
   }
 
   private discardTransaction(): void {

@@ -291,6 +291,6 @@ function outcomeOf({ code }: StoreError): RequestOutcome {
 
 const CHANGED = new StoreError('precondition-failed', 'a watched key may have changed');
 
-const LATE = new StoreError('not-ready', 'the command timed out before it began; nothing was done', {
+export const LATE = new StoreError('not-ready', 'the command timed out before it began; nothing was done', {
   outcome: 'not_applied',
 });
