@@ -14,7 +14,7 @@ import {
 } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 
-const LUA = 'src/redis/scripts/lua';
+const LUA = 'src/server/redis/scripts/lua';
 const INPUTS = ['src', 'bench', 'test', 'deploy/build.mjs', 'tsconfig.json', 'package.json', 'package-lock.json'];
 /** Written while the build is in use. */
 const RESULTS = join('bench', 'results');

@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 import { setSignalDefaults } from './cli/process-signals.ts';
-import { productVersion } from './system/product-version.ts';
+import { productVersion } from './platform/system/product-version.ts';
 
 setSignalDefaults();
 // Loaded after the signal handlers are set, because the other modules take time to load.

@@ -78,6 +78,6 @@ export type {
 } from './client/results.ts';
 export type { StoredValue } from './client/stored-value.ts';
 export { DELETE, UNCHANGED, type UpdateFunction, type UpdateResult } from './client/update-key.ts';
-export type { WriteOutcome } from './contracts/errors.ts';
-export type { Accuracy, BucketUsage, UsageOfBucket } from './coordinator/api.ts';
 export type { QuorumLevel } from './core/quorum/quorum-spec.ts';
+export type { WriteOutcome } from './platform/contracts/errors.ts';
+export type { Accuracy, BucketUsage, UsageOfBucket } from './replication/coordinator/api.ts';

@@ -10,10 +10,10 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { EXIT } from '../src/cli/exit-codes.ts';
-import { type ClusterConfig, PATHS_OF_VARIABLES } from '../src/config/cluster-config.ts';
-import { type Environment, unknownVariables } from '../src/config/environment.ts';
-import { nodeOf, parseConfig } from '../src/config/load-config.ts';
-import { parseDurationMs } from '../src/config/units.ts';
+import { type ClusterConfig, PATHS_OF_VARIABLES } from '../src/platform/config/cluster-config.ts';
+import { type Environment, unknownVariables } from '../src/platform/config/environment.ts';
+import { nodeOf, parseConfig } from '../src/platform/config/load-config.ts';
+import { parseDurationMs } from '../src/platform/config/units.ts';
 import { startHttp } from './support/http-server.ts';
 import { projectFile } from './tidy/project-files.ts';
 

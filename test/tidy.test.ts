@@ -1,9 +1,10 @@
 /** The rules that Biome cannot check. Each is also tried on a small file that breaks it. */
 import { spawnSync } from 'node:child_process';
+import { posix } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { SETTING_PATHS } from '../src/config/cluster-config.ts';
-import { LIMIT_SETTINGS, TIMEOUT_SETTINGS } from '../src/config/settings.ts';
-import { ERROR_CODES } from '../src/contracts/errors.ts';
+import { SETTING_PATHS } from '../src/platform/config/cluster-config.ts';
+import { LIMIT_SETTINGS, TIMEOUT_SETTINGS } from '../src/platform/config/settings.ts';
+import { ERROR_CODES } from '../src/platform/contracts/errors.ts';
 import {
   brokenLinks,
   citedRules,
@@ -96,7 +97,9 @@ describe('this repository', () => {
   });
 
   it('describes every header of the contract', () => {
-    const own = sources.filter(({ path }) => path.startsWith('src/http/')).flatMap(({ text }) => headersIn(text));
+    const own = sources
+      .filter(({ path }) => path.startsWith('src/server/http/'))
+      .flatMap(({ text }) => headersIn(text));
     const bothPages = file(http.path, http.text + projectFile('docs/http-operators.md').text);
     expect(undocumented(bothPages, 'header', [...new Set(own)])).toEqual([]);
   });
@@ -106,13 +109,17 @@ describe('the rule of layers', () => {
   it.each([
     ['core/ has no dependencies', 'src/core/ring/a.ts', 'node:fs'],
     ['features/collections is not below core/ring', 'src/core/ring/a.ts', '../../features/collections/b.ts'],
-    ['features/feeds is not below coordinator', 'src/coordinator/a.ts', '../features/feeds/b.ts'],
-    ['redis is not below admin', 'src/admin/a.ts', '../redis/b.ts'],
+    [
+      'features/feeds is not below replication/coordinator',
+      'src/replication/coordinator/a.ts',
+      '../../features/feeds/b.ts',
+    ],
+    ['server/redis is not below admin', 'src/admin/a.ts', '../server/redis/b.ts'],
     ['core/ring is not below core/raft', 'src/core/raft/a.ts', '../ring/b.ts'],
     ['core/causality is not below core', 'src/core/a.ts', './causality/b.ts'],
     ['bench/load is not below bench/stores', 'bench/stores/a.ts', '../load/b.ts'],
     ['bench/load is not below cli', 'src/cli/a.ts', '../../bench/load/b.ts'],
-    ['a server does not import the client', 'src/http/a.ts', '../client/b.ts'],
+    ['a server does not import the client', 'src/server/http/a.ts', '../../client/b.ts'],
     ['it is not part of the product', 'src/storage/a.ts', './store.test.ts'],
     ['it is not part of the product', 'src/cli/a.ts', '../../test/a.ts'],
   ])('%s', (reason, path, specifier) => {
@@ -130,16 +137,17 @@ describe('the rule of layers', () => {
 
 describe('the rule of purity', () => {
   it.each([
-    "import { x } from '../../contracts/ports.ts';",
-    "import { type X, x } from '../../rpc/calls.ts';",
-    "import { x } from '../../replica/replicas.ts';",
-    "import { drive } from '../../coordinator/driver/driver.ts';",
+    "import { x } from '../../platform/contracts/ports.ts';",
+    "import { type X, x } from '../../platform/rpc/calls.ts';",
+    "import { x } from '../../replication/replica/replicas.ts';",
+    "import { drive } from '../../replication/coordinator/driver/driver.ts';",
     'Promise.resolve();',
     'async () => 1;',
   ])('rejects %s', (code) => {
-    const pure = ['src/core/a/b.ts', 'src/coordinator/a/b-machine.ts', 'src/features/a/b-machine.ts'];
-    expect(purityFindings(pure.map((path) => file(path, code)))).toHaveLength(pure.length);
-    expect(purityFindings([file('src/coordinator/a/b-channels.ts', code)])).toEqual([]);
+    const pure = ['src/core/a/b.ts', 'src/replication/coordinator/a/b-machine.ts', 'src/features/a/b-machine.ts'];
+    const withCode = (path: string) => file(path, code.replace('../..', posix.relative(posix.dirname(path), 'src')));
+    expect(purityFindings(pure.map(withCode))).toHaveLength(pure.length);
+    expect(purityFindings([withCode('src/replication/coordinator/a/b-channels.ts')])).toEqual([]);
   });
 });
 

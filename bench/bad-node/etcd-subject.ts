@@ -2,7 +2,7 @@ import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { messageOf } from '../../src/contracts/errors.ts';
+import { messageOf } from '../../src/platform/contracts/errors.ts';
 import { freePorts } from '../../src/testing/free-ports.ts';
 import { withPriority } from '../../src/testing/server-process.ts';
 import { until } from '../../src/testing/until.ts';

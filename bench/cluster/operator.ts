@@ -1,5 +1,5 @@
-import { certificateAuthority } from '../../src/system/certificate-authority.ts';
-import { readClusterSecret, SECRET_VARIABLE } from '../../src/system/cluster-secret.ts';
+import { certificateAuthority } from '../../src/platform/system/certificate-authority.ts';
+import { readClusterSecret, SECRET_VARIABLE } from '../../src/platform/system/cluster-secret.ts';
 
 export interface Operator {
   readonly token: string;

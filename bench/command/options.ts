@@ -1,6 +1,6 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
-import type { Durability } from '../../src/contracts/ports.ts';
 import { isByZone, majorityOf, parseLevel } from '../../src/core/quorum/quorum-spec.ts';
+import type { Durability } from '../../src/platform/contracts/ports.ts';
 import { type Mix, YCSB } from '../load/operations.ts';
 import { type Distribution, GENERATORS, type GeneratorName } from '../report/bench-report.ts';
 import { termLines } from '../report/method.ts';

@@ -1,6 +1,6 @@
 import { QuorateClient } from '../../src/client/quorate-client.ts';
-import { messageOf } from '../../src/contracts/errors.ts';
-import { productVersion } from '../../src/system/product-version.ts';
+import { messageOf } from '../../src/platform/contracts/errors.ts';
+import { productVersion } from '../../src/platform/system/product-version.ts';
 import { LocalCluster, type LocalClusterOptions } from '../../src/testing/local-cluster.ts';
 import { listeningPids } from '../cluster/listening-pids.ts';
 import { settledMetrics } from '../cluster/metrics.ts';

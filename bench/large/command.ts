@@ -3,7 +3,7 @@ import { statfsSync, writeFileSync } from 'node:fs';
 import { tmpdir, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { parseBytes, SIZE_FORMS } from '../../src/config/units.ts';
+import { parseBytes, SIZE_FORMS } from '../../src/platform/config/units.ts';
 import { Workspace } from '../../src/testing/workspace.ts';
 import { addLoadOptions } from '../command/options.ts';
 import { jsonOption } from '../command/scenario.ts';

@@ -1,10 +1,10 @@
 import { Registry } from 'prom-client';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { DEFAULT_HTTP_LIMITS } from '../../src/http/http-limits.ts';
-import { createHttpServer } from '../../src/http/server.ts';
-import { pinoLogger } from '../../src/system/pino-logger.ts';
-import { systemClock } from '../../src/system/system-clock.ts';
-import { systemRandom } from '../../src/system/system-random.ts';
+import { pinoLogger } from '../../src/platform/system/pino-logger.ts';
+import { systemClock } from '../../src/platform/system/system-clock.ts';
+import { systemRandom } from '../../src/platform/system/system-random.ts';
+import { DEFAULT_HTTP_LIMITS } from '../../src/server/http/http-limits.ts';
+import { createHttpServer } from '../../src/server/http/server.ts';
 import { MemoryNodeApi } from '../../src/testing/memory-node-api.ts';
 import { GENERATORS } from '../report/bench-report.ts';
 import { ETCD } from '../stores/etcd.ts';

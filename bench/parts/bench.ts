@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { messageOf } from '../../src/contracts/errors.ts';
+import { messageOf } from '../../src/platform/contracts/errors.ts';
 import { onInterrupt } from '../command/interruption.ts';
 import type { BenchOptions } from '../command/options.ts';
 import { Runner } from '../command/runner.ts';

@@ -6,7 +6,7 @@ import { ClientError } from '../../src/client/client-error.ts';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
 import { credentialsOf } from '../../src/client/requests/credentials.ts';
 import { fetchRing } from '../../src/client/routing/ring-router.ts';
-import { messageOf } from '../../src/contracts/errors.ts';
+import { messageOf } from '../../src/platform/contracts/errors.ts';
 import type { LocalCluster, LocalClusterOptions } from '../../src/testing/local-cluster.ts';
 import { accessTo } from '../cluster/operator.ts';
 import { RELAY_HOST, Relay } from '../cluster/relay.ts';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { messageOf } from '../../src/contracts/errors.ts';
+import { messageOf } from '../../src/platform/contracts/errors.ts';
 import type { LocalCluster } from '../../src/testing/local-cluster.ts';
 import { until } from '../../src/testing/until.ts';
 import { type Metrics, metric, metricsOf, sentBytes } from '../cluster/metrics.ts';

@@ -5,7 +5,7 @@
 
 import { appendFileSync, readFileSync } from 'node:fs';
 import { z } from 'zod';
-import { messageOf } from '../../src/contracts/errors.ts';
+import { messageOf } from '../../src/platform/contracts/errors.ts';
 import { commitOf } from './origin.ts';
 import { markdownTable } from './table.ts';
 import { count, duration, NOT_MEASURED } from './units.ts';

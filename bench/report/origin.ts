@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { productVersion } from '../../src/system/product-version.ts';
+import { productVersion } from '../../src/platform/system/product-version.ts';
 
 /** The folder of package.json, seen from the compiled file. */
 export const PACKAGE_ROOT = fileURLToPath(new URL('../../../', import.meta.url));

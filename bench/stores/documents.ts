@@ -1,6 +1,6 @@
 /** Large JSON documents in a linearizable bucket, and patches of them. */
 import { PATCH_BYTES_MAX } from '../../src/core/patches/patch.ts';
-import { PATCH_TYPES } from '../../src/encoding/patch-types.ts';
+import { PATCH_TYPES } from '../../src/platform/encoding/patch-types.ts';
 import { batchKeys, countOf } from './batches.ts';
 import { openHttpSession } from './http.ts';
 import { BUCKET, quorate } from './quorate.ts';

@@ -1,13 +1,13 @@
 /** The API of a node, which serves HTTP and the simulator's clients: keys, monitoring and administration. */
 
-import type { BucketUsage, KeyApi } from '../coordinator/api.ts';
-import type { SlowBulkRequests, SlowRequest } from '../coordinator/slow-log.ts';
 import type { AccessToken } from '../core/cluster/access.ts';
 import type { BucketProperties, Consistency } from '../core/cluster/bucket-properties.ts';
 import type { ClientAddress, ClusterSettings, MemberState, StagedChange } from '../core/cluster/cluster-state.ts';
 import type { Epoch, NodeId, Partition } from '../core/ids.ts';
 import type { ChangeFeeds } from '../features/feeds/change-feed.ts';
 import type { KeyWatch } from '../features/feeds/key-watch.ts';
+import type { BucketUsage, KeyApi } from '../replication/coordinator/api.ts';
+import type { SlowBulkRequests, SlowRequest } from '../replication/coordinator/slow-log.ts';
 import type { Trouble } from './health/findings.ts';
 import type { HealthView } from './health/health.ts';
 import type { SharedMachines } from './health/shared-machines.ts';

@@ -1,9 +1,3 @@
-import { StoreError } from '../contracts/errors.ts';
-import type { PeerSecurity, ProcessPort } from '../contracts/ports.ts';
-import type { KeyApi } from '../coordinator/api.ts';
-import { type CoordinatorDeps, requireView } from '../coordinator/coordinator-deps.ts';
-import { requireClientView, whyNoCoordinator } from '../coordinator/outdated-view.ts';
-import type { SlowBulkRequests, SlowRequest } from '../coordinator/slow-log.ts';
 import type { AccessToken } from '../core/cluster/access.ts';
 import { machineAddresses } from '../core/cluster/announcement.ts';
 import { type BucketProperties, type Consistency, consistencyOf } from '../core/cluster/bucket-properties.ts';
@@ -20,10 +14,16 @@ import {
   partition,
 } from '../core/ids.ts';
 import type { Buckets } from '../features/buckets/buckets.ts';
-import type { Membership } from '../membership/membership.ts';
-import type { MembershipView } from '../membership/membership-view.ts';
-import { mayBeDeleted } from '../replica/deleted-buckets.ts';
-import { countdown } from '../scheduling/countdown.ts';
+import { StoreError } from '../platform/contracts/errors.ts';
+import type { PeerSecurity, ProcessPort } from '../platform/contracts/ports.ts';
+import { countdown } from '../platform/scheduling/countdown.ts';
+import type { KeyApi } from '../replication/coordinator/api.ts';
+import { type CoordinatorDeps, requireView } from '../replication/coordinator/coordinator-deps.ts';
+import { requireClientView, whyNoCoordinator } from '../replication/coordinator/outdated-view.ts';
+import type { SlowBulkRequests, SlowRequest } from '../replication/coordinator/slow-log.ts';
+import type { Membership } from '../replication/membership/membership.ts';
+import type { MembershipView } from '../replication/membership/membership-view.ts';
+import { mayBeDeleted } from '../replication/replica/deleted-buckets.ts';
 import type {
   AccessView,
   BucketsView,

@@ -2,20 +2,20 @@
 
 import { pack } from 'msgpackr';
 import { z } from 'zod';
-import { sleep } from '../contracts/ports.ts';
-import { type ClusterDeps, type RpcDeps, requireView } from '../coordinator/coordinator-deps.ts';
-import { probeRequest } from '../coordinator/routing/node-distances.ts';
-import type { LatencyKind } from '../coordinator/routing/request-latencies.ts';
 import { type NodeId, nodeId } from '../core/ids.ts';
 import { sum } from '../core/lists.ts';
 import { QuorumSimulation } from '../core/predictions/quorum-simulation.ts';
 import { type NodeLatencies, SAMPLES_MIN, StoreModel } from '../core/predictions/store-model.ts';
-import { unpackAs } from '../encoding/message-pack.ts';
-import type { MembershipView } from '../membership/membership-view.ts';
-import { type CallFailure, queryMembers } from '../membership/query-members.ts';
-import { READ_KEY } from '../replica/messages/read.ts';
-import type { RequestHandler } from '../rpc/incoming.ts';
-import { defineMethod } from '../rpc/method.ts';
+import { sleep } from '../platform/contracts/ports.ts';
+import { unpackAs } from '../platform/encoding/message-pack.ts';
+import type { RequestHandler } from '../platform/rpc/incoming.ts';
+import { defineMethod } from '../platform/rpc/method.ts';
+import { type ClusterDeps, type RpcDeps, requireView } from '../replication/coordinator/coordinator-deps.ts';
+import { probeRequest } from '../replication/coordinator/routing/node-distances.ts';
+import type { LatencyKind } from '../replication/coordinator/routing/request-latencies.ts';
+import type { MembershipView } from '../replication/membership/membership-view.ts';
+import { type CallFailure, queryMembers } from '../replication/membership/query-members.ts';
+import { READ_KEY } from '../replication/replica/messages/read.ts';
 import {
   cheapest,
   type Percentiles,

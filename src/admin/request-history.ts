@@ -1,8 +1,8 @@
 /** A time series of client requests: their number, failures and latency for each ten seconds of the last hour. */
 
-import type { Clock } from '../contracts/ports.ts';
-import type { ReadExplanation, WriteExplanation } from '../coordinator/explanation.ts';
 import type { NodeId } from '../core/ids.ts';
+import type { Clock } from '../platform/contracts/ports.ts';
+import type { ReadExplanation, WriteExplanation } from '../replication/coordinator/explanation.ts';
 import { RecentSymptom } from './health/recent-symptom.ts';
 import { type ThrottledFlow, ThrottledFlows } from './throttled-flows.ts';
 

@@ -1,6 +1,7 @@
 /** What a node retains while other members are unreachable, and for which of them (docs/inside/dropping-data.md). */
-import type { CoordinatorDeps } from '../coordinator/coordinator-deps.ts';
+
 import type { NodeId } from '../core/ids.ts';
+import type { CoordinatorDeps } from '../replication/coordinator/coordinator-deps.ts';
 
 export interface Retention {
   /** Keys with tombstones, receipts or expired values that are overdue. */

@@ -1,10 +1,15 @@
-import { type ClusterDeps, localZone, requireView, type StorageDeps } from '../coordinator/coordinator-deps.ts';
-import { requirementsOf } from '../coordinator/routing/request-plan.ts';
 import type { ClusterState, Member } from '../core/cluster/cluster-state.ts';
 import type { MemberNumber, NodeId } from '../core/ids.ts';
 import type { QuorumLevel } from '../core/quorum/quorum-spec.ts';
-import type { Condition, PeerState } from '../membership/failure-detection/failure-detector.ts';
-import type { Membership } from '../membership/membership.ts';
+import {
+  type ClusterDeps,
+  localZone,
+  requireView,
+  type StorageDeps,
+} from '../replication/coordinator/coordinator-deps.ts';
+import { requirementsOf } from '../replication/coordinator/routing/request-plan.ts';
+import type { Condition, PeerState } from '../replication/membership/failure-detection/failure-detector.ts';
+import type { Membership } from '../replication/membership/membership.ts';
 
 export type SeenAs = 'up' | 'suspect' | 'down';
 

@@ -1,7 +1,7 @@
 import { dotCount, EMPTY_DOTS, subtract } from '../core/causality/dot-set.ts';
 import type { NodeId, Partition } from '../core/ids.ts';
-import { isConfirmed } from '../repair/anti-entropy/content-checks.ts';
-import type { RepairDeps } from '../repair/repair-deps.ts';
+import { isConfirmed } from '../replication/repair/anti-entropy/content-checks.ts';
+import type { RepairDeps } from '../replication/repair/repair-deps.ts';
 
 /** The divergence between this node and the other owners of its partitions. */
 export interface SyncView {

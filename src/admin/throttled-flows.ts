@@ -1,7 +1,7 @@
 /** The flows that admission control has throttled in the last hour. A flow is a bucket's queue for one kind of work. */
 
-import type { FlowKind } from '../contracts/flow-kind.ts';
-import type { Clock } from '../contracts/ports.ts';
+import type { FlowKind } from '../platform/contracts/flow-kind.ts';
+import type { Clock } from '../platform/contracts/ports.ts';
 import { RecentSymptom } from './health/recent-symptom.ts';
 
 /** A bucket's throttled requests of one kind. Each item of a batch counts as one request. */

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:os';
 import { fileURLToPath } from 'node:url';
-import { assetUrl } from '../system/asset-url.ts';
+import { assetUrl } from '../platform/system/asset-url.ts';
 import { onStopSignal } from './process-signals.ts';
 
 /** A separate program in the same package, so that the store does not load what only its benchmark needs. */

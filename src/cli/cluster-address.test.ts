@@ -5,9 +5,9 @@ import { rootCertificates } from 'node:tls';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { CannedServer } from '../../test/support/canned-server.ts';
 import { quorate } from '../../test/support/command-line.ts';
-import { loadConfig } from '../config/load-config.ts';
-import { certificateAuthority } from '../system/certificate-authority.ts';
-import { readClusterSecret } from '../system/cluster-secret.ts';
+import { loadConfig } from '../platform/config/load-config.ts';
+import { certificateAuthority } from '../platform/system/certificate-authority.ts';
+import { readClusterSecret } from '../platform/system/cluster-secret.ts';
 import { clusterAddress, singleNode } from './cluster-address.ts';
 
 let folder: string;

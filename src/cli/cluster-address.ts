@@ -4,12 +4,12 @@ import { rootCertificates } from 'node:tls';
 import type { ClusterView } from '../admin/api.ts';
 import type { ClientOptions } from '../client/call-options.ts';
 import { QuorateClient } from '../client/quorate-client.ts';
-import type { ClusterConfig } from '../config/cluster-config.ts';
-import { changesAccess, ID_VARIABLE, namesNodes } from '../config/environment.ts';
-import { FatalError } from '../contracts/errors.ts';
 import { nodesNamed } from '../core/cluster/processes.ts';
-import { certificateAuthority } from '../system/certificate-authority.ts';
-import { type ClusterSecret, readClusterSecret, SECRET_VARIABLE } from '../system/cluster-secret.ts';
+import type { ClusterConfig } from '../platform/config/cluster-config.ts';
+import { changesAccess, ID_VARIABLE, namesNodes } from '../platform/config/environment.ts';
+import { FatalError } from '../platform/contracts/errors.ts';
+import { certificateAuthority } from '../platform/system/certificate-authority.ts';
+import { type ClusterSecret, readClusterSecret, SECRET_VARIABLE } from '../platform/system/cluster-secret.ts';
 import { DEFAULT_FILE } from './default-file.ts';
 import { EXIT } from './exit-codes.ts';
 
@@ -64,7 +64,7 @@ export async function clusterAddress({ url: given, config: file, node: id }: Add
 
 async function nodeNamed(id: string, file: string | undefined) {
   const { localConfig } = await import('./cluster-file.ts');
-  const { clientUrl, machineUrl } = await import('../config/cluster-config.ts');
+  const { clientUrl, machineUrl } = await import('../platform/config/cluster-config.ts');
   const { config } = localConfig(file);
   const node = config.nodes.find((known) => known.id === id);
   // The id of an entry stands for all of its processes.
@@ -77,7 +77,7 @@ async function memberAt(
   { urls, ...access }: Pick<ClusterAddress, 'urls' | 'token' | 'ca'>,
   { id, config }: { readonly id: string; readonly config: ClusterConfig },
 ): Promise<Pick<ClusterAddress, 'urls' | 'node' | 'processes'>> {
-  const { clientUrl } = await import('../config/cluster-config.ts');
+  const { clientUrl } = await import('../platform/config/cluster-config.ts');
   const { members } = await new QuorateClient(urls, { deadlineMs: TIMEOUT_MS, ...access }).cluster();
   const member = members.find((known) => known.id === id);
   const names = members.map((known) => known.id).join(', ');
@@ -131,7 +131,7 @@ export function secretOf(config: ClusterConfig | undefined): ClusterSecret | und
 async function nodesOf(config: ClusterConfig | undefined): Promise<Pick<ClusterAddress, 'urls' | 'node'>> {
   if (config === undefined) return { urls: [`https://${DEFAULT_URL}`], node: `https://${DEFAULT_URL}` };
   const { localNodes } = await import('./local-nodes.ts');
-  const { machineUrl } = await import('../config/cluster-config.ts');
+  const { machineUrl } = await import('../platform/config/cluster-config.ts');
   const own = config.nodes.filter(({ id, group }) => (group?.id ?? id) === process.env[ID_VARIABLE]);
   const here = own.length > 0 ? own : await localNodes(config.nodes);
   const urlsOf = (nodes: typeof here): readonly string[] => nodes.map((node) => machineUrl(config, node));

@@ -1,9 +1,9 @@
 import { lstatSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import type { ClusterConfig } from '../config/cluster-config.ts';
-import { ID_VARIABLE, namesNodes } from '../config/environment.ts';
-import { loadConfig } from '../config/load-config.ts';
-import { assetUrl } from '../system/asset-url.ts';
+import type { ClusterConfig } from '../platform/config/cluster-config.ts';
+import { ID_VARIABLE, namesNodes } from '../platform/config/environment.ts';
+import { loadConfig } from '../platform/config/load-config.ts';
+import { assetUrl } from '../platform/system/asset-url.ts';
 import { DEFAULT_FILE } from './default-file.ts';
 
 /** The packaged configuration: three nodes on loopback. */

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
-import { FatalError } from '../contracts/errors.ts';
 import type { Step } from '../features/backups/backup-transfer.ts';
+import { FatalError } from '../platform/contracts/errors.ts';
 import { onStopSignal } from './process-signals.ts';
 import { progressText, readableCount } from './progress.ts';
 import { LiveLines } from './terminal.ts';

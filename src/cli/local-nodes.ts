@@ -1,7 +1,7 @@
 import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import type { NodeConfig } from '../config/cluster-config.ts';
+import type { NodeConfig } from '../platform/config/cluster-config.ts';
 
 export async function localNodes<Node extends Pick<NodeConfig, 'host' | 'bind'>>(
   nodes: readonly Node[],

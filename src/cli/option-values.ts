@@ -1,10 +1,10 @@
 /** Option values are parsed strictly, so that a typo is not ignored. Commander turns errors into exit code 2. */
 
 import { InvalidArgumentError } from 'commander';
-import { DURATION_FORMS, formatDuration, parseDurationMs } from '../config/units.ts';
 import { parseTtl, TTL_FORMS } from '../core/cluster/bucket-properties.ts';
 import { LEVEL_NAMES, parseLevel, type QuorumLevel } from '../core/quorum/quorum-spec.ts';
 import { TIMEOUT_MS_MAX } from '../core/timeout.ts';
+import { DURATION_FORMS, formatDuration, parseDurationMs } from '../platform/config/units.ts';
 
 export function expecting<Value>(what: string, read: (text: string) => Value | undefined): (text: string) => Value {
   return (text) => {

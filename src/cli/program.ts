@@ -1,6 +1,6 @@
 import { Command, CommanderError, Option } from 'commander';
 import { ClientError, hasCode } from '../client/client-error.ts';
-import { FatalError } from '../contracts/errors.ts';
+import { FatalError } from '../platform/contracts/errors.ts';
 import { addApi } from './admin/api-command.ts';
 import { addBucket } from './admin/bucket-command.ts';
 import { addBuckets } from './admin/buckets-command.ts';

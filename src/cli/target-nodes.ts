@@ -4,7 +4,7 @@ import { undefinedOn } from '../client/client-error.ts';
 import { credentialsOf } from '../client/requests/credentials.ts';
 import { openStream } from '../client/requests/open-stream.ts';
 import { memberUrl, nodeUrls } from '../client/routing/node-order.ts';
-import { FatalError } from '../contracts/errors.ts';
+import { FatalError } from '../platform/contracts/errors.ts';
 import { type ClusterAddress, singleNode } from './cluster-address.ts';
 import { EXIT } from './exit-codes.ts';
 import { clientOf, type UrlOptions } from './remote-command.ts';

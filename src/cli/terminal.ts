@@ -1,6 +1,6 @@
 import { createInterface } from 'node:readline/promises';
-import { FatalError } from '../contracts/errors.ts';
-import { writeNow } from '../system/log-output.ts';
+import { FatalError } from '../platform/contracts/errors.ts';
+import { writeNow } from '../platform/system/log-output.ts';
 import { EXIT } from './exit-codes.ts';
 
 /** Resolves once written; false if the reader has closed the output. Errors: FatalError if the disk is full. */

@@ -1,6 +1,6 @@
 import type { BucketsView, DeletionView, EffectiveProperties } from '../admin/api.ts';
-import type { UsageOfBucket } from '../coordinator/api.ts';
 import type { BucketProperties } from '../core/cluster/bucket-properties.ts';
+import type { UsageOfBucket } from '../replication/coordinator/api.ts';
 import { checkOptions, namesOf, rejectUnknown, type SignalOption } from './call-options.ts';
 import type { ClientCalls } from './client-calls.ts';
 import { badOption } from './client-error.ts';

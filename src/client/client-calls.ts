@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
-import { messageOf } from '../contracts/errors.ts';
 import { levelWord } from '../core/quorum/quorum-spec.ts';
-import { headerBytes } from '../encoding/header-text.ts';
+import { messageOf } from '../platform/contracts/errors.ts';
+import { headerBytes } from '../platform/encoding/header-text.ts';
 import {
   checkOptions,
   expiryIn,

@@ -1,4 +1,4 @@
-import { describeMissingNodes, type WriteOutcome } from '../contracts/errors.ts';
+import { describeMissingNodes, type WriteOutcome } from '../platform/contracts/errors.ts';
 
 /** The problem document of a response, or the client's own error in the same shape. */
 export interface ProblemFields {

@@ -1,7 +1,7 @@
 /** What the calls send, and when they retry. For the results see test/cluster/http/data-types.test.ts. */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { type CannedAnswer, CannedServer, FACTS, problem } from '../../test/support/canned-server.ts';
-import { packDocument } from '../encoding/message-pack.ts';
+import { packDocument } from '../platform/encoding/message-pack.ts';
 import { TextSet } from './crdts.ts';
 import { QuorateClient } from './quorate-client.ts';
 

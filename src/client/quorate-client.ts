@@ -1,7 +1,7 @@
 import type { ClusterView } from '../admin/api.ts';
 import { parseExact, stringifyExact } from '../core/text/exact-json.ts';
 import type { CrdtType } from '../core/versions/version.ts';
-import { PATCH_TYPES } from '../encoding/patch-types.ts';
+import { PATCH_TYPES } from '../platform/encoding/patch-types.ts';
 import { Bucket } from './bucket.ts';
 import {
   type BatchOptions,

@@ -1,6 +1,6 @@
-import { messageOf } from '../contracts/errors.ts';
 import { CRDT_TYPES, type CrdtType } from '../core/versions/version.ts';
-import { headerText } from '../encoding/header-text.ts';
+import { messageOf } from '../platform/contracts/errors.ts';
+import { headerText } from '../platform/encoding/header-text.ts';
 import { ClientError } from './client-error.ts';
 import { contextOf, valueContext } from './conditions.ts';
 import { definedFields } from './defined-fields.ts';

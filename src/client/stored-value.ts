@@ -1,7 +1,7 @@
 import { types } from 'node:util';
-import { messageOf } from '../contracts/errors.ts';
 import { isWellFormed } from '../core/bytes.ts';
 import { ExactNumber, stringifyExact } from '../core/text/exact-json.ts';
+import { messageOf } from '../platform/contracts/errors.ts';
 import { badArgument, type ClientError } from './client-error.ts';
 
 /**

@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { startHttp, type TestServer } from '../../test/support/http-server.ts';
-import { StoreError } from '../contracts/errors.ts';
-import type { WriteRequest, WriteResult } from '../coordinator/api.ts';
 import { UNLIMITED } from '../core/cluster/bucket-properties.ts';
+import { StoreError } from '../platform/contracts/errors.ts';
+import type { WriteRequest, WriteResult } from '../replication/coordinator/api.ts';
 import { MemoryNodeApi } from '../testing/memory-node-api.ts';
 import { QuorateClient } from './quorate-client.ts';
 import { type Content, type ReadResult, withContent } from './results.ts';

@@ -1,21 +1,3 @@
-import { StoreError } from '../contracts/errors.ts';
-import type {
-  BucketPage,
-  GetRequest,
-  GetResult,
-  KeyApi,
-  KeyCount,
-  ListKeysRequest,
-  ListKeysResult,
-  UsageOfBucket,
-  WriteRequest,
-  WriteResult,
-} from '../coordinator/api.ts';
-import { afterWait, isUninformed, requireClientView, whyNoCoordinator } from '../coordinator/outdated-view.ts';
-import { readEventual } from '../coordinator/read/eventual-reads.ts';
-import { touchEventual } from '../coordinator/write/eventual-touches.ts';
-import { type EventualDeps, writeEventual } from '../coordinator/write/eventual-writes.ts';
-import { requireMajorityRead } from '../coordinator/write/read-level.ts';
 import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import { objectKey } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
@@ -27,7 +9,30 @@ import {
 } from '../features/linearizable/requests/requests.ts';
 import type { ListingDeps } from '../features/listings/key-search.ts';
 import { listKeys } from '../features/listings/listing.ts';
-import { mayBeDeleted } from '../replica/deleted-buckets.ts';
+import { StoreError } from '../platform/contracts/errors.ts';
+import type {
+  BucketPage,
+  GetRequest,
+  GetResult,
+  KeyApi,
+  KeyCount,
+  ListKeysRequest,
+  ListKeysResult,
+  UsageOfBucket,
+  WriteRequest,
+  WriteResult,
+} from '../replication/coordinator/api.ts';
+import {
+  afterWait,
+  isUninformed,
+  requireClientView,
+  whyNoCoordinator,
+} from '../replication/coordinator/outdated-view.ts';
+import { readEventual } from '../replication/coordinator/read/eventual-reads.ts';
+import { touchEventual } from '../replication/coordinator/write/eventual-touches.ts';
+import { type EventualDeps, writeEventual } from '../replication/coordinator/write/eventual-writes.ts';
+import { requireMajorityRead } from '../replication/coordinator/write/read-level.ts';
+import { mayBeDeleted } from '../replication/replica/deleted-buckets.ts';
 
 /** Serves all keys to this node's clients: by Paxos in linearizable buckets, and by quorums in all others. */
 export class KeyService implements KeyApi {

@@ -1,9 +1,9 @@
 import { collectDefaultMetrics, type Registry } from 'prom-client';
-import type { Store } from '../contracts/ports.ts';
-import { liveCounter, liveDurations, liveGauge, liveGauges } from '../system/live-metrics.ts';
-import type { LogOutput } from '../system/log-output.ts';
-import { EventLoopDelay } from '../system/process-usage.ts';
-import { systemClock } from '../system/system-clock.ts';
+import type { Store } from '../platform/contracts/ports.ts';
+import { liveCounter, liveDurations, liveGauge, liveGauges } from '../platform/system/live-metrics.ts';
+import type { LogOutput } from '../platform/system/log-output.ts';
+import { EventLoopDelay } from '../platform/system/process-usage.ts';
+import { systemClock } from '../platform/system/system-clock.ts';
 import type { Node } from './node.ts';
 
 /** Registers a node's metrics, except those of HTTP. They are computed at each scrape, and cost requests nothing. */

@@ -1,8 +1,8 @@
 import { LocalApi } from '../admin/local-api.ts';
 import { retentionOf } from '../admin/retention.ts';
-import type { ClusterConfig } from '../config/cluster-config.ts';
 import type { NodeId } from '../core/ids.ts';
-import type { Calls } from '../rpc/calls.ts';
+import type { ClusterConfig } from '../platform/config/cluster-config.ts';
+import type { Calls } from '../platform/rpc/calls.ts';
 import { type CoordinatorLayer, createCoordinatorLayer } from './wiring/coordinator-layer.ts';
 import { createFeatures, type Features, replicaObserver } from './wiring/features.ts';
 import { createLifecycle } from './wiring/lifecycle.ts';

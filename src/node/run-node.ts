@@ -1,45 +1,51 @@
 import { Registry } from 'prom-client';
 import type { RunningNode } from '../cli/start/node-process.ts';
 import { isSupervised } from '../cli/start/stop-signals.ts';
-import { type ClusterConfig, clientUrl, hasHttps, machineUrl, type NodeConfig } from '../config/cluster-config.ts';
-import { nodeOf } from '../config/load-config.ts';
-import { recordDifferences } from '../config/record-differences.ts';
-import { FatalError } from '../contracts/errors.ts';
-import type { Logger } from '../contracts/ports.ts';
 import type { NodeId } from '../core/ids.ts';
-import { readUiFiles } from '../http/browser/ui-files.ts';
-import type { TlsOptions } from '../http/connections/tls-port.ts';
-import type { HttpOptions } from '../http/http-context.ts';
-import { configuredLimits } from '../http/http-limits.ts';
-import { createHttpServer } from '../http/server.ts';
-import { writePiece } from '../redis/keys/write-piece.ts';
-import { RedisServer } from '../redis/server.ts';
-import { DEFAULT_RPC_LIMITS } from '../rpc/limits.ts';
-import { TcpTransport } from '../rpc/transport/tcp-transport.ts';
-import { Pacer } from '../scheduling/pacer.ts';
-import { TickBudget } from '../scheduling/tick-budget.ts';
-import { SupervisedProcess } from '../serving/supervised-process.ts';
-import { openStoreFolder, withFolderErrors } from '../storage/store-folder.ts';
-import { assetUrl } from '../system/asset-url.ts';
+import {
+  type ClusterConfig,
+  clientUrl,
+  hasHttps,
+  machineUrl,
+  type NodeConfig,
+} from '../platform/config/cluster-config.ts';
+import { nodeOf } from '../platform/config/load-config.ts';
+import { recordDifferences } from '../platform/config/record-differences.ts';
+import { FatalError } from '../platform/contracts/errors.ts';
+import type { Logger } from '../platform/contracts/ports.ts';
+import { DEFAULT_RPC_LIMITS } from '../platform/rpc/limits.ts';
+import { TcpTransport } from '../platform/rpc/transport/tcp-transport.ts';
+import { Pacer } from '../platform/scheduling/pacer.ts';
+import { TickBudget } from '../platform/scheduling/tick-budget.ts';
+import { assetUrl } from '../platform/system/asset-url.ts';
 import {
   Authorities,
   type ClusterSecret,
   EXPOSED_SECRET,
   isExposed,
   readClusterSecret,
-} from '../system/cluster-secret.ts';
-import { loadHashes } from '../system/hash.ts';
-import { LogOutput } from '../system/log-output.ts';
-import { certificateInFiles, ownCertificate } from '../system/node-certificate.ts';
-import { openFilesMax } from '../system/open-files.ts';
-import { type LogLevel, limitedLogger, pinoLogger } from '../system/pino-logger.ts';
-import { UsageWatch } from '../system/process-usage.ts';
-import { productVersion } from '../system/product-version.ts';
-import { tuneRuntime } from '../system/runtime-tuning.ts';
-import { StatsdOutput } from '../system/statsd-output.ts';
-import { systemClock } from '../system/system-clock.ts';
-import { systemRandom } from '../system/system-random.ts';
-import { tokenMacs } from '../system/token-mac.ts';
+} from '../platform/system/cluster-secret.ts';
+import { loadHashes } from '../platform/system/hash.ts';
+import { LogOutput } from '../platform/system/log-output.ts';
+import { certificateInFiles, ownCertificate } from '../platform/system/node-certificate.ts';
+import { openFilesMax } from '../platform/system/open-files.ts';
+import { type LogLevel, limitedLogger, pinoLogger } from '../platform/system/pino-logger.ts';
+import { UsageWatch } from '../platform/system/process-usage.ts';
+import { productVersion } from '../platform/system/product-version.ts';
+import { tuneRuntime } from '../platform/system/runtime-tuning.ts';
+import { StatsdOutput } from '../platform/system/statsd-output.ts';
+import { systemClock } from '../platform/system/system-clock.ts';
+import { systemRandom } from '../platform/system/system-random.ts';
+import { tokenMacs } from '../platform/system/token-mac.ts';
+import { readUiFiles } from '../server/http/browser/ui-files.ts';
+import type { TlsOptions } from '../server/http/connections/tls-port.ts';
+import type { HttpOptions } from '../server/http/http-context.ts';
+import { configuredLimits } from '../server/http/http-limits.ts';
+import { createHttpServer } from '../server/http/server.ts';
+import { writePiece } from '../server/redis/keys/write-piece.ts';
+import { RedisServer } from '../server/redis/server.ts';
+import { SupervisedProcess } from '../server/serving/supervised-process.ts';
+import { openStoreFolder, withFolderErrors } from '../storage/store-folder.ts';
 import { createNode, type Node } from './node.ts';
 import { registerNodeMetrics } from './node-metrics.ts';
 

@@ -1,6 +1,6 @@
 import { lstat, open, readdir, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { FatalError } from '../contracts/errors.ts';
+import { FatalError } from '../platform/contracts/errors.ts';
 import { syncFolder } from './disk.ts';
 
 type Append = (content: string | Uint8Array) => Promise<void>;

@@ -1,4 +1,3 @@
-import type { BucketCounts, BytesListener, CountedBucket, Recount } from '../contracts/ports.ts';
 import { bucketOf, compareKeys, type ObjectKey, type Partition } from '../core/ids.ts';
 import { PartitionMap } from '../core/partition-map.ts';
 import {
@@ -11,6 +10,7 @@ import {
   type Weight,
   weightOf,
 } from '../core/reduction/weight.ts';
+import type { BucketCounts, BytesListener, CountedBucket, Recount } from '../platform/contracts/ports.ts';
 import type { StateWrite } from './devices.ts';
 import { CountTable } from './state/count-table.ts';
 import { storedBytes } from './state/lmdb-file.ts';

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ManualClock } from '../../test/support/manual-clock.ts';
-import { sleep } from '../contracts/ports.ts';
+import { sleep } from '../platform/contracts/ports.ts';
 import { CheckpointPace } from './checkpoint.ts';
 
 const ENTRY_MS = 0.01;

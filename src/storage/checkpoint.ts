@@ -1,7 +1,7 @@
-import { StoreError } from '../contracts/errors.ts';
-import { type Clock, endsWithin, type Sequence, sleep } from '../contracts/ports.ts';
 import type { DotSet } from '../core/causality/dot-set.ts';
 import type { ObjectKey, Partition } from '../core/ids.ts';
+import { StoreError } from '../platform/contracts/errors.ts';
+import { type Clock, endsWithin, type Sequence, sleep } from '../platform/contracts/ports.ts';
 import type { Contents } from './contents.ts';
 import type { StateWrite } from './devices.ts';
 import { isNoSpace, NO_SPACE_MS } from './disk.ts';

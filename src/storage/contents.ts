@@ -1,5 +1,3 @@
-import { StoreError } from '../contracts/errors.ts';
-import type { MetaPage, OutlineScan, Sequence, StoredObject } from '../contracts/ports.ts';
 import { type DotSet, union } from '../core/causality/dot-set.ts';
 import type { ObjectKey, Partition } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
@@ -7,6 +5,8 @@ import { fingerprintOf } from '../core/key-fingerprint.ts';
 import { ASCENDING, type KeyOrder } from '../core/key-order.ts';
 import { NO_WEIGHT, type Weight, weightOf } from '../core/reduction/weight.ts';
 import { isTombstoneRecord } from '../core/versions/tombstone.ts';
+import { StoreError } from '../platform/contracts/errors.ts';
+import type { MetaPage, OutlineScan, Sequence, StoredObject } from '../platform/contracts/ports.ts';
 import { StoredCounts } from './bucket-counts.ts';
 import { CausalClocks } from './causal-clocks.ts';
 import { markOf } from './keys/key-set.ts';

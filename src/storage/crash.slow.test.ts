@@ -13,11 +13,11 @@ import {
   text,
   turn,
 } from '../../test/support/storage.ts';
-import type { Sequence, StoredObject } from '../contracts/ports.ts';
 import { encodeContainer } from '../core/causality/container.ts';
 import { addDot, type DotSet, EMPTY_DOTS } from '../core/causality/dot-set.ts';
 import { keyOf, type Partition, partition } from '../core/ids.ts';
 import { isTombstoneRecord } from '../core/versions/tombstone.ts';
+import type { Sequence, StoredObject } from '../platform/contracts/ports.ts';
 
 /** The operations on the store, and on the devices below it, in order. */
 type Step =

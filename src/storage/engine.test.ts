@@ -14,7 +14,7 @@ import {
   turn,
 } from '../../test/support/storage.ts';
 import { type ContractStore, storeContract } from '../../test/support/store-contract.ts';
-import { StoreError } from '../contracts/errors.ts';
+import { StoreError } from '../platform/contracts/errors.ts';
 import { metaStateKey, objectStateKey } from './state/state-format.ts';
 
 function contractStore(world: TestStore): ContractStore {

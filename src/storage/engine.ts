@@ -1,4 +1,10 @@
-import { messageOf, StoreError } from '../contracts/errors.ts';
+import type { Dot } from '../core/causality/dot.ts';
+import type { DotSet } from '../core/causality/dot-set.ts';
+import { compareKeys, type ObjectKey, type Partition } from '../core/ids.ts';
+import { invariant } from '../core/invariant.ts';
+import { ASCENDING } from '../core/key-order.ts';
+import type { Weight } from '../core/reduction/weight.ts';
+import { messageOf, StoreError } from '../platform/contracts/errors.ts';
 import {
   type BucketCounts,
   type Compaction,
@@ -16,13 +22,7 @@ import {
   type StoredObject,
   type StoreStats,
   type Timer,
-} from '../contracts/ports.ts';
-import type { Dot } from '../core/causality/dot.ts';
-import type { DotSet } from '../core/causality/dot-set.ts';
-import { compareKeys, type ObjectKey, type Partition } from '../core/ids.ts';
-import { invariant } from '../core/invariant.ts';
-import { ASCENDING } from '../core/key-order.ts';
-import type { Weight } from '../core/reduction/weight.ts';
+} from '../platform/contracts/ports.ts';
 import type { Checkpointer } from './checkpoint.ts';
 import type { Contents, ScanMode } from './contents.ts';
 import { isNoSpace } from './disk.ts';

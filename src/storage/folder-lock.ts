@@ -1,6 +1,6 @@
 import { link, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { FatalError } from '../contracts/errors.ts';
+import { FatalError } from '../platform/contracts/errors.ts';
 
 /**
  * Locks a data folder against a second process, which LMDB would allow. Returns a function that releases the lock.

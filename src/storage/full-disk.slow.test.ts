@@ -24,8 +24,8 @@ import {
   text,
   turn,
 } from '../../test/support/storage.ts';
-import { loadHashes } from '../system/hash.ts';
-import { systemClock } from '../system/system-clock.ts';
+import { loadHashes } from '../platform/system/hash.ts';
+import { systemClock } from '../platform/system/system-clock.ts';
 import type { StorageEngine } from './engine.ts';
 import { objectStateKey } from './state/state-format.ts';
 import { openStoreFolder } from './store-folder.ts';

@@ -1,5 +1,5 @@
-import type { Store, StoredObject } from '../contracts/ports.ts';
 import type { Partition } from '../core/ids.ts';
+import type { Store, StoredObject } from '../platform/contracts/ports.ts';
 
 /**
  * Whether a scan for `limit` keys has just reached the end of the partition. A short page may also have used up its

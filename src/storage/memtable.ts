@@ -1,4 +1,3 @@
-import type { Sequence } from '../contracts/ports.ts';
 import { copyInto, viewOf } from '../core/bytes.ts';
 import { compareKeys, type ObjectKey, type Partition } from '../core/ids.ts';
 import { ASCENDING, type KeyOrder } from '../core/key-order.ts';
@@ -6,6 +5,7 @@ import { bisect } from '../core/lists.ts';
 import { memoized } from '../core/memoized.ts';
 import { PartitionMap } from '../core/partition-map.ts';
 import { NO_WEIGHT, type Weight } from '../core/reduction/weight.ts';
+import type { Sequence } from '../platform/contracts/ports.ts';
 import { storedBytes } from './state/lmdb-file.ts';
 
 /**

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { MemoryLogDevice } from '../../test/support/memory-devices.ts';
 import { bytes, dot, key, openTestStore, p1, type TestStore, text } from '../../test/support/storage.ts';
-import { FatalError } from '../contracts/errors.ts';
+import { FatalError } from '../platform/contracts/errors.ts';
 
 const all = (length: number): number => length;
 

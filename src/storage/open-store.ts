@@ -1,6 +1,6 @@
-import { FatalError } from '../contracts/errors.ts';
-import type { LoggedWrite, Sequence } from '../contracts/ports.ts';
 import { DecodeError, tryDecode } from '../core/bytes.ts';
+import { FatalError } from '../platform/contracts/errors.ts';
+import type { LoggedWrite, Sequence } from '../platform/contracts/ports.ts';
 import { Checkpointer } from './checkpoint.ts';
 import { Contents } from './contents.ts';
 import type { Checksum32, LogSegment } from './devices.ts';

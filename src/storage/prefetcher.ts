@@ -1,6 +1,6 @@
-import { tryStore } from '../contracts/errors.ts';
-import { type Clock, sleep } from '../contracts/ports.ts';
 import type { ObjectKey, Partition } from '../core/ids.ts';
+import { tryStore } from '../platform/contracts/errors.ts';
+import { type Clock, sleep } from '../platform/contracts/ports.ts';
 import type { PageCache, ScanRange } from './devices.ts';
 
 /** How often the page faults are counted, and for how long after the last one the table counts as cold. */

@@ -1,4 +1,4 @@
-import type { SpaceClaim, Timer } from '../contracts/ports.ts';
+import type { SpaceClaim, Timer } from '../platform/contracts/ports.ts';
 import type { Checkpointer } from './checkpoint.ts';
 import type { Contents } from './contents.ts';
 import type { StateSpace } from './devices.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { ManualClock } from '../../test/support/manual-clock.ts';
 import { bytes, checkpointed, dot, key, NO_COMMIT_TIMEOUT, p1, TestLogger } from '../../test/support/storage.ts';
-import { loadHashes } from '../system/hash.ts';
+import { loadHashes } from '../platform/system/hash.ts';
 import { objectStateKey } from './state/state-format.ts';
 import { openStoreFolder } from './store-folder.ts';
 

@@ -7,9 +7,9 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ManualClock } from '../../test/support/manual-clock.ts';
 import { bytes, checkpointed, dot, key, NO_COMMIT_TIMEOUT, p1, TestLogger, text } from '../../test/support/storage.ts';
 import { type ContractStore, storeContract } from '../../test/support/store-contract.ts';
-import { FatalError } from '../contracts/errors.ts';
-import type { Clock } from '../contracts/ports.ts';
-import { loadHashes } from '../system/hash.ts';
+import { FatalError } from '../platform/contracts/errors.ts';
+import type { Clock } from '../platform/contracts/ports.ts';
+import { loadHashes } from '../platform/system/hash.ts';
 import type { StorageEngine } from './engine.ts';
 import { openStoreFolder } from './store-folder.ts';
 

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { FatalError, messageOf, StoreError } from '../contracts/errors.ts';
-import { Pacer } from '../scheduling/pacer.ts';
+import { FatalError, messageOf, StoreError } from '../platform/contracts/errors.ts';
+import { Pacer } from '../platform/scheduling/pacer.ts';
 import type { LogDevice, StateTable } from './devices.ts';
 import { diskSpaceOf, isNoSpace, makeFolder, syncFolder } from './disk.ts';
 import type { StorageEngine } from './engine.ts';

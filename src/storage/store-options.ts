@@ -1,5 +1,5 @@
-import type { StoreError } from '../contracts/errors.ts';
-import type { Clock, Compaction, Logger } from '../contracts/ports.ts';
+import type { StoreError } from '../platform/contracts/errors.ts';
+import type { Clock, Compaction, Logger } from '../platform/contracts/ports.ts';
 import type { Checksum32, LogDevice, PageCache, RebuildableTable } from './devices.ts';
 import type { DiskSpace } from './disk.ts';
 

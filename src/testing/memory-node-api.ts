@@ -4,9 +4,6 @@ import type { NodesView } from '../admin/node-states.ts';
 import type { QuorumAim, QuorumsView } from '../admin/quorums-view.ts';
 import { RequestHistory } from '../admin/request-history.ts';
 import type { SyncView } from '../admin/sync-view.ts';
-import { StoreError } from '../contracts/errors.ts';
-import type * as api from '../coordinator/api.ts';
-import { SlowBulkRequests, type SlowRequest } from '../coordinator/slow-log.ts';
 import { actorOf, sameDot } from '../core/causality/dot.ts';
 import { expiryTimeMs, timestampAt } from '../core/causality/timestamp.ts';
 import {
@@ -36,7 +33,10 @@ import type { Put, Update } from '../core/key-change.ts';
 import { keyOrder } from '../core/key-order.ts';
 import { keyRange } from '../core/key-range.ts';
 import { ChangeSignal } from '../features/feeds/change-signal.ts';
-import { systemClock } from '../system/system-clock.ts';
+import { StoreError } from '../platform/contracts/errors.ts';
+import { systemClock } from '../platform/system/system-clock.ts';
+import type * as api from '../replication/coordinator/api.ts';
+import { SlowBulkRequests, type SlowRequest } from '../replication/coordinator/slow-log.ts';
 
 interface Entry {
   readonly siblings: readonly api.SiblingView[];

@@ -4,9 +4,9 @@ import { rejectUnknown } from '../client/call-options.ts';
 import { QuorateClient } from '../client/quorate-client.ts';
 import type { SiblingsResult } from '../client/results.ts';
 import type { StoredValue } from '../client/stored-value.ts';
-import type { LIMIT_SETTINGS, TIMEOUT_SETTINGS } from '../config/settings.ts';
 import { VOTERS_MAX } from '../core/cluster/metadata-configuration.ts';
 import { type CountLevel, isByZone, levelWord, resolveLevel } from '../core/quorum/quorum-spec.ts';
+import type { LIMIT_SETTINGS, TIMEOUT_SETTINGS } from '../platform/config/settings.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 export interface TestClusterOptions {

@@ -1,5 +1,5 @@
-import { describeMissingNodes, messageOf } from '../contracts/errors.ts';
 import { stringifyExact } from '../core/text/exact-json.ts';
+import { describeMissingNodes, messageOf } from '../platform/contracts/errors.ts';
 import { signal as shared } from './signal.ts';
 import { token, tokenPrompt } from './token.ts';
 

@@ -1,8 +1,8 @@
 /** Counts what requests and idle nodes cost. `docs/inside/cluster-size.md` explains the method. */
 
-import type { KeyApi, WriteRequest } from '../../src/coordinator/api.ts';
 import { nodeId } from '../../src/core/ids.ts';
 import { memoized } from '../../src/core/memoized.ts';
+import type { KeyApi, WriteRequest } from '../../src/replication/coordinator/api.ts';
 import { STORE_LIMITS } from '../../src/storage/store-options.ts';
 import { configOf } from '../support/in-process-cluster.ts';
 import { get, put } from '../support/requests.ts';

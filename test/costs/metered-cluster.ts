@@ -1,13 +1,13 @@
-import type { ClusterConfig } from '../../src/config/cluster-config.ts';
-import type { Clock, PeerAddress, Store } from '../../src/contracts/ports.ts';
 import type { NodeId } from '../../src/core/ids.ts';
 import { invariant } from '../../src/core/invariant.ts';
 import { memoized } from '../../src/core/memoized.ts';
 import { createNode, type Node } from '../../src/node/node.ts';
-import { requestsOf } from '../../src/rpc/batch-handler.ts';
+import type { ClusterConfig } from '../../src/platform/config/cluster-config.ts';
+import type { Clock, PeerAddress, Store } from '../../src/platform/contracts/ports.ts';
+import { requestsOf } from '../../src/platform/rpc/batch-handler.ts';
+import { loadHashes } from '../../src/platform/system/hash.ts';
+import { tokenMacs } from '../../src/platform/system/token-mac.ts';
 import { openStore } from '../../src/storage/open-store.ts';
-import { loadHashes } from '../../src/system/hash.ts';
-import { tokenMacs } from '../../src/system/token-mac.ts';
 import { CALM, SimulatedNetwork } from '../simulator/world/simulated-network.ts';
 import { LABEL, NodeLife, simulatedClock, World } from '../simulator/world/world.ts';
 import { randomOf } from '../support/in-process-cluster.ts';

@@ -1,8 +1,8 @@
 /** Counts what requests cost early and late in an outage. `docs/inside/dropping-data.md` explains the method. */
 
-import type { KeyApi, WriteRequest } from '../../src/coordinator/api.ts';
 import type { Operation } from '../../src/core/crdt/operation.ts';
 import { nodeId } from '../../src/core/ids.ts';
+import type { KeyApi, WriteRequest } from '../../src/replication/coordinator/api.ts';
 import { add, increment } from '../support/crdts.ts';
 import { configOf } from '../support/in-process-cluster.ts';
 import { get, put, remove } from '../support/requests.ts';

@@ -1,7 +1,7 @@
 /** `npm run gate`. Exits with 1 unless all chosen stages have passed, and with 2 on a wrong argument. */
 import { execSync } from 'node:child_process';
 import { formatTable } from '../../bench/report/table.ts';
-import { messageOf } from '../../src/contracts/errors.ts';
+import { messageOf } from '../../src/platform/contracts/errors.ts';
 import { Gate } from './gate.ts';
 import { hasPassed, tableOf } from './results.ts';
 import { STAGES } from './stages.ts';

@@ -1,6 +1,6 @@
 /** Runs a range of seeds of the one-client test. Ends with 1 if one of them fails, and with 2 on a wrong option. */
 import { parseArgs } from 'node:util';
-import { messageOf } from '../../src/contracts/errors.ts';
+import { messageOf } from '../../src/platform/contracts/errors.ts';
 import { runSeed } from './run-seed.ts';
 
 const USAGE = `npm run one-client -- [options]

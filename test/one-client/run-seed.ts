@@ -3,7 +3,7 @@
  * tests that over HTTP, through a few faults and the time after each, when nodes have yet to catch up.
  */
 
-import { loadHashes } from '../../src/system/hash.ts';
+import { loadHashes } from '../../src/platform/system/hash.ts';
 import { Dice, mix } from '../simulator/world/chance.ts';
 import type { Machine } from '../simulator/world/machine.ts';
 import { LABEL } from '../simulator/world/world.ts';

@@ -5,11 +5,11 @@
 
 import { setSignalDefaults } from '../../src/cli/process-signals.ts';
 import { runCli } from '../../src/cli/program.ts';
-import type { ClusterConfig } from '../../src/config/cluster-config.ts';
-import { nodeOf } from '../../src/config/load-config.ts';
-import { FatalError } from '../../src/contracts/errors.ts';
 import { invariant } from '../../src/core/invariant.ts';
-import type { ProcessMessage } from '../../src/serving/supervised-process.ts';
+import type { ClusterConfig } from '../../src/platform/config/cluster-config.ts';
+import { nodeOf } from '../../src/platform/config/load-config.ts';
+import { FatalError } from '../../src/platform/contracts/errors.ts';
+import type { ProcessMessage } from '../../src/server/serving/supervised-process.ts';
 import { lockFolder } from '../../src/storage/folder-lock.ts';
 
 /**

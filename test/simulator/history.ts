@@ -1,9 +1,9 @@
-import type { ErrorCode, WriteOutcome } from '../../src/contracts/errors.ts';
 import type { Dot } from '../../src/core/causality/dot.ts';
 import { compareDots, formatDot, sameDot } from '../../src/core/causality/dot.ts';
 import { type DotSet, hasDot } from '../../src/core/causality/dot-set.ts';
 import type { Epoch, NodeId, ObjectKey } from '../../src/core/ids.ts';
 import { headOf } from '../../src/core/versions/version.ts';
+import type { ErrorCode, WriteOutcome } from '../../src/platform/contracts/errors.ts';
 import type { Operation } from './planning/plan.ts';
 import { isForwarded, type Minted } from './world/observed-store.ts';
 

@@ -5,7 +5,7 @@
 import { randomInt } from 'node:crypto';
 import { availableParallelism } from 'node:os';
 import { type Outcome, recorded } from '../../bench/report/long-runs.ts';
-import { messageOf } from '../../src/contracts/errors.ts';
+import { messageOf } from '../../src/platform/contracts/errors.ts';
 import { investigate, violationLines } from './investigate.ts';
 import { parseOptions, type SimulateOptions, USAGE } from './options.ts';
 import type { Plan } from './planning/plan.ts';

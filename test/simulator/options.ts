@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import { messageOf } from '../../src/contracts/errors.ts';
+import { messageOf } from '../../src/platform/contracts/errors.ts';
 import type { PlanKind } from './planning/plan-kinds.ts';
 import { FEATURES, type Feature } from './planning/swarm.ts';
 

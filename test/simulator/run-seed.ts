@@ -1,4 +1,4 @@
-import { type Hashes, loadHashes } from '../../src/system/hash.ts';
+import { type Hashes, loadHashes } from '../../src/platform/system/hash.ts';
 import { checkLinearizableKeys, checkMetadata } from './checkers/agreement.ts';
 import {
   checkDeadlines,

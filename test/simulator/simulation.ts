@@ -1,5 +1,3 @@
-import type { ClusterConfig } from '../../src/config/cluster-config.ts';
-import { FatalError, messageOf } from '../../src/contracts/errors.ts';
 import { formatDot } from '../../src/core/causality/dot.ts';
 import type { ClusterState } from '../../src/core/cluster/cluster-state.ts';
 import { isOwnershipStable } from '../../src/core/cluster/ownership-change.ts';
@@ -11,7 +9,9 @@ import { withPageKeys } from '../../src/core/pages/page-keys.ts';
 import { partitioner } from '../../src/core/ring/partitioner.ts';
 import { headOf } from '../../src/core/versions/version.ts';
 import { CLOCK_SKEW_MS_MAX } from '../../src/features/linearizable/paxos/acceptor.ts';
-import type { Hashes } from '../../src/system/hash.ts';
+import type { ClusterConfig } from '../../src/platform/config/cluster-config.ts';
+import { FatalError, messageOf } from '../../src/platform/contracts/errors.ts';
+import type { Hashes } from '../../src/platform/system/hash.ts';
 import { RaftWatch } from './checkers/agreement.ts';
 import {
   CheckpointsAtRest,

@@ -1,8 +1,14 @@
-import { StoreError } from '../../src/contracts/errors.ts';
-import type { GetRequest, GetResult, KeyApi, WriteRequest, WriteResult } from '../../src/coordinator/api.ts';
 import { type NodeId, objectKey } from '../../src/core/ids.ts';
-import { repliesFromShortReply } from '../../src/redis/keys/update-replies.ts';
-import { encodeReply } from '../../src/redis/protocol/reply.ts';
+import { StoreError } from '../../src/platform/contracts/errors.ts';
+import type {
+  GetRequest,
+  GetResult,
+  KeyApi,
+  WriteRequest,
+  WriteResult,
+} from '../../src/replication/coordinator/api.ts';
+import { repliesFromShortReply } from '../../src/server/redis/keys/update-replies.ts';
+import { encodeReply } from '../../src/server/redis/protocol/reply.ts';
 import type { Simulation } from './simulation.ts';
 import { isOfLinearizableBucket } from './workloads/linearizable-keys.ts';
 

@@ -1,5 +1,5 @@
 import { median } from '../../bench/statistics.ts';
-import { OBJECTS_VANISHED } from '../../src/membership/membership.ts';
+import { OBJECTS_VANISHED } from '../../src/replication/membership/membership.ts';
 import type { Excuse } from './excuses.ts';
 import { AILMENT_NAMES } from './planning/bad-node-plan.ts';
 import type { PlanKind } from './planning/plan-kinds.ts';

@@ -1,6 +1,6 @@
 import { ByteReader, DecodeError } from '../../src/core/bytes.ts';
 import type { NodeId } from '../../src/core/ids.ts';
-import { ENVELOPE, markedFormat } from '../../src/rpc/envelope.ts';
+import { ENVELOPE, markedFormat } from '../../src/platform/rpc/envelope.ts';
 import { METHOD } from '../support/methods.ts';
 import type { Fate } from './world/simulated-network.ts';
 

@@ -1,5 +1,5 @@
 /** A process that runs the jobs it is sent, one after the other. */
-import { messageOf } from '../../src/contracts/errors.ts';
+import { messageOf } from '../../src/platform/contracts/errors.ts';
 import { type Job, type Report, runJob } from './run-seed.ts';
 
 // Errors are part of many answers, and their stacks cost 3 % of the time. Who looks into a failure runs it with its

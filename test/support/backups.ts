@@ -4,8 +4,8 @@ import { BackupReader } from '../../src/features/backups/backup-reader.ts';
 import { foundBackup, receiveBackup, restoreBackup, type Step } from '../../src/features/backups/backup-transfer.ts';
 import { mergeBackups } from '../../src/features/backups/merged-backups.ts';
 import { type FoundBackup, restoredCluster } from '../../src/features/backups/restored-cluster.ts';
-import { loadHashes } from '../../src/system/hash.ts';
-import { systemRandom } from '../../src/system/system-random.ts';
+import { loadHashes } from '../../src/platform/system/hash.ts';
+import { systemRandom } from '../../src/platform/system/system-random.ts';
 import type { InProcessCluster } from './in-process-cluster.ts';
 import { MemoryStateTable } from './memory-devices.ts';
 

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer, type IncomingHttpHeaders, type RequestListener, type Server } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
 import type { AddressInfo, Server as NetServer } from 'node:net';
-import type { Certificate } from '../../src/system/certificate-authority.ts';
+import type { Certificate } from '../../src/platform/system/certificate-authority.ts';
 import { freePorts } from '../../src/testing/free-ports.ts';
 
 export interface RecordedRequest {

@@ -1,5 +1,7 @@
 /** A node's clock, network and disk in the hands of a test: to be paused, cut, held back, or gone with the power. */
 
+import type { ClusterIdentity } from '../../src/core/cluster/cluster-identity.ts';
+import type { NodeId } from '../../src/core/ids.ts';
 import type {
   Clock,
   PeerAddress,
@@ -7,9 +9,7 @@ import type {
   Timer,
   Transport,
   TransportReceiver,
-} from '../../src/contracts/ports.ts';
-import type { ClusterIdentity } from '../../src/core/cluster/cluster-identity.ts';
-import type { NodeId } from '../../src/core/ids.ts';
+} from '../../src/platform/contracts/ports.ts';
 import type { DiskSpace } from '../../src/storage/disk.ts';
 import type { NodeLife } from '../simulator/world/world.ts';
 import { DiskCapacity } from './disk-capacity.ts';

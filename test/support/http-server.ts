@@ -1,11 +1,11 @@
 import { connect, type Socket } from 'node:net';
 import { Registry } from 'prom-client';
-import type { Logger } from '../../src/contracts/ports.ts';
-import type { HttpOptions } from '../../src/http/http-context.ts';
-import { DEFAULT_HTTP_LIMITS, type HttpLimits } from '../../src/http/http-limits.ts';
-import { createHttpServer, type HttpServer } from '../../src/http/server.ts';
-import { systemClock } from '../../src/system/system-clock.ts';
-import { systemRandom } from '../../src/system/system-random.ts';
+import type { Logger } from '../../src/platform/contracts/ports.ts';
+import { systemClock } from '../../src/platform/system/system-clock.ts';
+import { systemRandom } from '../../src/platform/system/system-random.ts';
+import type { HttpOptions } from '../../src/server/http/http-context.ts';
+import { DEFAULT_HTTP_LIMITS, type HttpLimits } from '../../src/server/http/http-limits.ts';
+import { createHttpServer, type HttpServer } from '../../src/server/http/server.ts';
 import { MemoryNodeApi } from '../../src/testing/memory-node-api.ts';
 
 /** A response, byte for byte. */

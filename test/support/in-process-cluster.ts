@@ -1,14 +1,21 @@
 import { createHash } from 'node:crypto';
-import type { ClusterConfig } from '../../src/config/cluster-config.ts';
-import type { Compaction, Logger, PeerAddress, PeerSecurity, Random, Store } from '../../src/contracts/ports.ts';
 import { type NodeId, nodeId } from '../../src/core/ids.ts';
 import type { IndexLimits } from '../../src/features/listings/index/key-indexes.ts';
 import { createNode, type Node } from '../../src/node/node.ts';
-import type { OwnVersions } from '../../src/rpc/transport/handshake.ts';
+import type { ClusterConfig } from '../../src/platform/config/cluster-config.ts';
+import type {
+  Compaction,
+  Logger,
+  PeerAddress,
+  PeerSecurity,
+  Random,
+  Store,
+} from '../../src/platform/contracts/ports.ts';
+import type { OwnVersions } from '../../src/platform/rpc/transport/handshake.ts';
+import { loadHashes } from '../../src/platform/system/hash.ts';
+import { tokenMacs } from '../../src/platform/system/token-mac.ts';
 import type { PageCache } from '../../src/storage/devices.ts';
 import { openStore } from '../../src/storage/open-store.ts';
-import { loadHashes } from '../../src/system/hash.ts';
-import { tokenMacs } from '../../src/system/token-mac.ts';
 import { NodeLife } from '../simulator/world/world.ts';
 import { clockOf, FaultyTransport, type Loses, TestDisk } from './faulty-ports.ts';
 import { ManualClock } from './manual-clock.ts';

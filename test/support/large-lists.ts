@@ -2,8 +2,8 @@
 
 import { objectKey, partition } from '../../src/core/ids.ts';
 import { isPageKey, ownerKeyOf } from '../../src/core/pages/page-keys.ts';
-import { decodeReplies } from '../../src/redis/keys/update-replies.ts';
-import { encodeReply } from '../../src/redis/protocol/reply.ts';
+import { decodeReplies } from '../../src/server/redis/keys/update-replies.ts';
+import { encodeReply } from '../../src/server/redis/protocol/reply.ts';
 import type { InProcessCluster } from './in-process-cluster.ts';
 import { type RedisCommand, redisUpdate } from './redis-updates.ts';
 import { get, put } from './requests.ts';

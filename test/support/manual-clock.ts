@@ -1,5 +1,5 @@
-import type { Clock, Timer } from '../../src/contracts/ports.ts';
 import { invariant } from '../../src/core/invariant.ts';
+import type { Clock, Timer } from '../../src/platform/contracts/ports.ts';
 
 interface Pending {
   readonly atMs: number;

@@ -1,5 +1,5 @@
-import type { PeerAddress } from '../../src/contracts/ports.ts';
 import type { NodeId } from '../../src/core/ids.ts';
+import type { PeerAddress } from '../../src/platform/contracts/ports.ts';
 import { ManualClock } from './manual-clock.ts';
 import { addressOf, MemoryNetwork } from './memory-network.ts';
 import { type ContractNetwork, transportContract } from './transport-contract.ts';

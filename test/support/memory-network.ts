@@ -1,3 +1,6 @@
+import { type ClusterIdentity, relationOf } from '../../src/core/cluster/cluster-identity.ts';
+import type { NodeId } from '../../src/core/ids.ts';
+import { invariant } from '../../src/core/invariant.ts';
 import {
   type Clock,
   isSameAddress,
@@ -5,10 +8,7 @@ import {
   type SendOutcome,
   type Transport,
   type TransportReceiver,
-} from '../../src/contracts/ports.ts';
-import { type ClusterIdentity, relationOf } from '../../src/core/cluster/cluster-identity.ts';
-import type { NodeId } from '../../src/core/ids.ts';
-import { invariant } from '../../src/core/invariant.ts';
+} from '../../src/platform/contracts/ports.ts';
 import {
   checkHello,
   checkReply,
@@ -21,7 +21,7 @@ import {
   type OwnVersions,
   type ReplyVerdict,
   RUN_ID_BYTES,
-} from '../../src/rpc/transport/handshake.ts';
+} from '../../src/platform/rpc/transport/handshake.ts';
 
 const QUEUE_BYTES_MAX = 64 * 1024 * 1024;
 

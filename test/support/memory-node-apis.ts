@@ -1,3 +1,6 @@
+import { actorOf } from '../../src/core/causality/dot.ts';
+import { logIndex, memberNumber, type NodeId, nodeId, partition } from '../../src/core/ids.ts';
+import type { FeedStep } from '../../src/features/feeds/change-feed.ts';
 import type {
   GetRequest,
   GetResult,
@@ -5,10 +8,7 @@ import type {
   ListKeysResult,
   WriteRequest,
   WriteResult,
-} from '../../src/coordinator/api.ts';
-import { actorOf } from '../../src/core/causality/dot.ts';
-import { logIndex, memberNumber, type NodeId, nodeId, partition } from '../../src/core/ids.ts';
-import type { FeedStep } from '../../src/features/feeds/change-feed.ts';
+} from '../../src/replication/coordinator/api.ts';
 import { MemoryNodeApi } from '../../src/testing/memory-node-api.ts';
 
 /** A store whose reads wait until they are released, and which reports when one has arrived. */

@@ -1,4 +1,4 @@
-import { FatalError } from '../../src/contracts/errors.ts';
+import { FatalError } from '../../src/platform/contracts/errors.ts';
 import type { CountedTable, StateCopy, StateSpace } from '../../src/storage/devices.ts';
 import { EVERYTHING } from '../../src/storage/state/state-format.ts';
 import { MemoryStateTable } from './memory-devices.ts';

@@ -7,8 +7,8 @@ import { type Container, dotsOf } from '../../src/core/causality/container.ts';
 import { actorOf, compareDots, type Dot, sameDot } from '../../src/core/causality/dot.ts';
 import { dotSetOf, union } from '../../src/core/causality/dot-set.ts';
 import { epoch, logIndex, memberNumber, objectKey, partition } from '../../src/core/ids.ts';
-import type { KeyAddress } from '../../src/replica/messages/key-address.ts';
-import type { ReplicateRequest } from '../../src/replica/writes/replicated-write.ts';
+import type { KeyAddress } from '../../src/replication/replica/messages/key-address.ts';
+import type { ReplicateRequest } from '../../src/replication/replica/writes/replicated-write.ts';
 import { runs } from './times.ts';
 
 export const dot: fc.Arbitrary<Dot> = fc

@@ -2,7 +2,7 @@
 
 import { unpack } from 'msgpackr';
 import { ByteReader, ByteWriter } from '../../src/core/bytes.ts';
-import { ENVELOPE, markedFormat } from '../../src/rpc/envelope.ts';
+import { ENVELOPE, markedFormat } from '../../src/platform/rpc/envelope.ts';
 import { METHOD } from './methods.ts';
 
 /** The method of a request; undefined for everything else. */

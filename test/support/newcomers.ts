@@ -1,7 +1,8 @@
 /** Nodes that come and go, in a cluster of one process. */
-import type { ClusterConfig, NodeConfig } from '../../src/config/cluster-config.ts';
+
 import type { Member, StagedChange } from '../../src/core/cluster/cluster-state.ts';
 import { nodeId } from '../../src/core/ids.ts';
+import type { ClusterConfig, NodeConfig } from '../../src/platform/config/cluster-config.ts';
 import type { InProcessCluster } from './in-process-cluster.ts';
 
 const CHANGE_MS = 5000;

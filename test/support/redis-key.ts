@@ -1,9 +1,9 @@
 import { plainValue } from '../../src/features/collections/types/json-form.ts';
 import { valueIn } from '../../src/features/collections/types/stored-value.ts';
 import { type Entry, NEVER } from '../../src/features/collections/types/value.ts';
-import { CommandError } from '../../src/redis/commands/command-error.ts';
-import { COMMANDS_ON_KEYS } from '../../src/redis/commands/single-key.ts';
-import { entryAt, toStore } from '../../src/redis/keys/hash-expiry.ts';
+import { CommandError } from '../../src/server/redis/commands/command-error.ts';
+import { COMMANDS_ON_KEYS } from '../../src/server/redis/commands/single-key.ts';
+import { entryAt, toStore } from '../../src/server/redis/keys/hash-expiry.ts';
 import {
   BigNumber,
   Double,
@@ -20,8 +20,8 @@ import {
   Rows,
   Status,
   Verbatim,
-} from '../../src/redis/protocol/reply.ts';
-import { LUA_COMMANDS } from '../../src/redis/scripts/lua-command.ts';
+} from '../../src/server/redis/protocol/reply.ts';
+import { LUA_COMMANDS } from '../../src/server/redis/scripts/lua-command.ts';
 
 /** One key without a store. Its value is serialized and parsed between two commands. */
 export class TestKey {

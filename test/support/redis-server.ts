@@ -1,12 +1,12 @@
 import type { Socket } from 'node:net';
-import type { TlsOptions } from '../../src/http/connections/tls-port.ts';
-import type { HttpOptions } from '../../src/http/http-context.ts';
-import type { HttpLimits } from '../../src/http/http-limits.ts';
-import { createHttpServer, type HttpServer } from '../../src/http/server.ts';
-import { writePiece } from '../../src/redis/keys/write-piece.ts';
-import { Relay } from '../../src/redis/pubsub/relay.ts';
-import { ScriptExchange } from '../../src/redis/scripts/script-exchange.ts';
-import { RedisServer } from '../../src/redis/server.ts';
+import type { TlsOptions } from '../../src/server/http/connections/tls-port.ts';
+import type { HttpOptions } from '../../src/server/http/http-context.ts';
+import type { HttpLimits } from '../../src/server/http/http-limits.ts';
+import { createHttpServer, type HttpServer } from '../../src/server/http/server.ts';
+import { writePiece } from '../../src/server/redis/keys/write-piece.ts';
+import { Relay } from '../../src/server/redis/pubsub/relay.ts';
+import { ScriptExchange } from '../../src/server/redis/scripts/script-exchange.ts';
+import { RedisServer } from '../../src/server/redis/server.ts';
 import { MemoryNodeApi } from '../../src/testing/memory-node-api.ts';
 import { connectTo, httpOptions } from './http-server.ts';
 

@@ -1,6 +1,6 @@
 import type { Update } from '../../src/core/key-change.ts';
-import { COMMANDS_ON_KEYS } from '../../src/redis/commands/single-key.ts';
-import { updateOf } from '../../src/redis/keys/update.ts';
+import { COMMANDS_ON_KEYS } from '../../src/server/redis/commands/single-key.ts';
+import { updateOf } from '../../src/server/redis/keys/update.ts';
 
 /** Its arguments, without the key. */
 export type RedisCommand = readonly [name: string, ...args: string[]];

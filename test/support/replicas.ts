@@ -3,11 +3,11 @@ import { NO_TIMESTAMP, type Timestamp, timestampAfter } from '../../src/core/cau
 import { MARKED_KEPT } from '../../src/core/idempotency/receipts.ts';
 import { nodeId } from '../../src/core/ids.ts';
 import { DELETE, type KeyChange } from '../../src/core/key-change.ts';
-import type { MembershipView } from '../../src/membership/membership-view.ts';
-import type { KeyAddress } from '../../src/replica/messages/key-address.ts';
-import { Replicas, type ReplicasDeps } from '../../src/replica/replicas.ts';
-import type { ForwardedWrite } from '../../src/replica/writes/client-write.ts';
-import { NewVersions } from '../../src/replica/writes/new-versions.ts';
+import type { MembershipView } from '../../src/replication/membership/membership-view.ts';
+import type { KeyAddress } from '../../src/replication/replica/messages/key-address.ts';
+import { Replicas, type ReplicasDeps } from '../../src/replication/replica/replicas.ts';
+import type { ForwardedWrite } from '../../src/replication/replica/writes/client-write.ts';
+import { NewVersions } from '../../src/replication/replica/writes/new-versions.ts';
 import { openTestStore } from './storage.ts';
 
 /** For tests: what a replica needs to know of versions. By default, siblings are kept, and nothing expires. */

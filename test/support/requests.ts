@@ -1,10 +1,10 @@
 /** Requests as the tests write them. */
 
-import { StoreError } from '../../src/contracts/errors.ts';
-import type { GetRequest, GetResult, WriteRequest } from '../../src/coordinator/api.ts';
 import type { CounterBounds } from '../../src/core/crdt/operation.ts';
 import { DELETE, type KeyChange, type Operate } from '../../src/core/key-change.ts';
 import { type Patch, readPatch } from '../../src/core/patches/patch.ts';
+import { StoreError } from '../../src/platform/contracts/errors.ts';
+import type { GetRequest, GetResult, WriteRequest } from '../../src/replication/coordinator/api.ts';
 
 export const put = (key: string, value: string, more: Partial<WriteRequest> = {}): WriteRequest => ({
   ...{ bucket: 'b', key, timeoutMs: 2000, context: undefined, returnValue: false },

@@ -1,5 +1,5 @@
 /** Ports for the tests of this folder. */
-import type { Logger, Random } from '../../src/contracts/ports.ts';
+import type { Logger, Random } from '../../src/platform/contracts/ports.ts';
 
 /** Mulberry32, a pseudo-random generator. */
 export function seededRandom(seed: number): Random {

@@ -1,10 +1,10 @@
 /** Builders for storage tests: a store over memory devices, whose operations the test controls. */
 
-import type { StoreError } from '../../src/contracts/errors.ts';
-import type { Logger } from '../../src/contracts/ports.ts';
 import { type Actor, actorOf, type Dot } from '../../src/core/causality/dot.ts';
 import { logIndex, memberNumber, type ObjectKey, objectKey, type Partition, partition } from '../../src/core/ids.ts';
-import { Pacer } from '../../src/scheduling/pacer.ts';
+import type { StoreError } from '../../src/platform/contracts/errors.ts';
+import type { Logger } from '../../src/platform/contracts/ports.ts';
+import { Pacer } from '../../src/platform/scheduling/pacer.ts';
 import type { PageCache } from '../../src/storage/devices.ts';
 import type { StorageEngine } from '../../src/storage/engine.ts';
 import { openStore } from '../../src/storage/open-store.ts';

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { Store, StoredObject } from '../../src/contracts/ports.ts';
 import { encodeContainer } from '../../src/core/causality/container.ts';
 import { dotSetOf, EMPTY_DOTS } from '../../src/core/causality/dot-set.ts';
 import { compareKeys, keyOf, type Partition, partition } from '../../src/core/ids.ts';
 import { DESCENDING } from '../../src/core/key-order.ts';
+import type { Store, StoredObject } from '../../src/platform/contracts/ports.ts';
 import { versionOf } from './causality.ts';
 import { bytes, dot, key, p1, p2, text } from './storage.ts';
 

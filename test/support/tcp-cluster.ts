@@ -1,11 +1,11 @@
 /** Builders for tests with real sockets on the loopback interface. */
 
-import type { Clock, Logger, PeerAddress, TransportReceiver } from '../../src/contracts/ports.ts';
 import { type NodeId, nodeId } from '../../src/core/ids.ts';
-import type { RpcLimits } from '../../src/rpc/limits.ts';
-import type { OwnVersions } from '../../src/rpc/transport/handshake.ts';
-import { TcpTransport, type TcpTransportOptions } from '../../src/rpc/transport/tcp-transport.ts';
-import { systemClock } from '../../src/system/system-clock.ts';
+import type { Clock, Logger, PeerAddress, TransportReceiver } from '../../src/platform/contracts/ports.ts';
+import type { RpcLimits } from '../../src/platform/rpc/limits.ts';
+import type { OwnVersions } from '../../src/platform/rpc/transport/handshake.ts';
+import { TcpTransport, type TcpTransportOptions } from '../../src/platform/rpc/transport/tcp-transport.ts';
+import { systemClock } from '../../src/platform/system/system-clock.ts';
 import { freePorts } from '../../src/testing/free-ports.ts';
 import { memoryLogger, seededRandom, until } from './rpc-ports.ts';
 import type { ContractNetwork } from './transport-contract.ts';

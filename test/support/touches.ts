@@ -1,8 +1,9 @@
 /** A cluster for tests of touches, with the bucket `b`. */
-import type { GetRequest, WriteRequest } from '../../src/coordinator/api.ts';
+
 import type { BucketProperties } from '../../src/core/cluster/bucket-properties.ts';
 import { objectKey } from '../../src/core/ids.ts';
 import { TOUCH } from '../../src/core/key-change.ts';
+import type { GetRequest, WriteRequest } from '../../src/replication/coordinator/api.ts';
 import { InProcessCluster, type InProcessOptions } from './in-process-cluster.ts';
 import { get, put } from './requests.ts';
 

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { PeerAddress, PeerRejection, Transport, TransportReceiver } from '../../src/contracts/ports.ts';
 import { type NodeId, nodeId } from '../../src/core/ids.ts';
+import type { PeerAddress, PeerRejection, Transport, TransportReceiver } from '../../src/platform/contracts/ports.ts';
 
 /** What an implementation provides for the suite. */
 export interface ContractNetwork {

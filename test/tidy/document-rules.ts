@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { formatSetting, type NumberSetting } from '../../src/config/settings.ts';
+import { formatSetting, type NumberSetting } from '../../src/platform/config/settings.ts';
 import type { Finding, SourceFile } from './project-files.ts';
 
 /**

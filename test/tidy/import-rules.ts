@@ -17,17 +17,14 @@ const LAYERS: readonly (readonly string[])[] = [
     ['condition.ts', 'key-change.ts'],
     ['cluster'],
   ]),
-  ['contracts'],
-  ['scheduling'],
-  ['storage', 'rpc', 'system', 'config', 'encoding'],
-  ['membership'],
-  ['replica'],
-  ['repair'],
-  ['coordinator', 'recovery'],
+  ['platform/contracts'],
+  ['platform/scheduling'],
+  ['platform/rpc', 'platform/system', 'platform/config', 'platform/encoding', 'storage'],
+  ...within('replication', [['membership'], ['replica'], ['repair'], ['coordinator', 'recovery']]),
   ...within('features', [['linearizable'], ['collections'], ['listings'], ['feeds', 'buckets', 'backups']]),
   ['admin'],
-  ['client', 'serving'],
-  ['http', 'redis', 'cli', 'ui'],
+  ['client', 'server/serving'],
+  ['server/http', 'server/redis', 'cli', 'ui'],
   ['testing'],
   ['node'],
   ['main.ts', 'quorate.ts'],
@@ -46,15 +43,16 @@ const LAYERS: readonly (readonly string[])[] = [
 ];
 
 /** The client is for programs, the command line and the web UI. What servers share with it is in `encoding/`. */
-const SERVERS = ['http', 'redis'];
+const SERVERS = ['server/http', 'server/redis'];
 
 const IMPORT = /^(?:import|export)\b(?:[^'";=]*\bfrom)? '([^']+)'|\bimport\(\s*'([^']+)'/gm;
 const TYPE_IMPORT = /^import type [^;]*;/gm;
 const COMMENT = /^\s*(?:\/\*|\*|\/\/).*/gm;
 const ASYNCHRONY = /\b(?:Promise|async|await)\b/g;
 const PURE_FOLDER = /^src\/(?:core|features\/linearizable\/paxos|features\/collections\/(?:tree|types))\//;
-const STATE_MACHINE = /^src\/(?:coordinator|features)\/.*-machine\.ts$/;
-const EFFECTFUL = /^src\/(?:contracts\/ports\.ts|scheduling\/|rpc\/|replica\/|coordinator\/driver\/driver\.ts)/;
+const STATE_MACHINE = /^src\/(?:replication\/coordinator|features)\/.*-machine\.ts$/;
+const EFFECTFUL =
+  /^src\/(?:platform\/(?:contracts\/ports\.ts|scheduling\/|rpc\/)|replication\/(?:replica\/|coordinator\/driver\/driver\.ts))/;
 
 /** Imports that point up or sideways, even those of types. */
 export function layerFindings(files: readonly SourceFile[]): Finding[] {
@@ -91,7 +89,7 @@ function partOf(path: string): string {
   const [top, folder = '', name, ...rest] = path.split('/');
   if (top === 'bench') return `bench/${folder}`;
   const inner = `${folder}/${name}`;
-  const hasParts = folder === 'core' || folder === 'features';
+  const hasParts = ['core', 'platform', 'replication', 'features', 'server'].includes(folder);
   return layerOf(inner) !== -1 || (hasParts && rest.length > 0) ? inner : folder;
 }
 

@@ -1,11 +1,11 @@
-import { requirementsOf } from '../../coordinator/routing/request-plan.ts';
 import type { BucketRecord } from '../../core/cluster/bucket-properties.ts';
 import type { ClusterState, Member } from '../../core/cluster/cluster-state.ts';
 import { type NodeId, type Partition, partition } from '../../core/ids.ts';
 import { memoized } from '../../core/memoized.ts';
 import { type QuorumLevel, requiredBy } from '../../core/quorum/quorum-spec.ts';
 import type { Substitution } from '../../core/ring/fallback-placement.ts';
-import type { MembershipView } from '../../membership/membership-view.ts';
+import { requirementsOf } from '../../replication/coordinator/routing/request-plan.ts';
+import type { MembershipView } from '../../replication/membership/membership-view.ts';
 import { hasQuorum, type SeenMember, type SeenMembers } from '../seen-members.ts';
 
 interface Ability {

@@ -3,7 +3,7 @@ import type { ClusterState } from '../../core/cluster/cluster-state.ts';
 import { olderMember } from '../../core/cluster/member-status.ts';
 import { concentratedVotes } from '../../core/cluster/voter-spread.ts';
 import { type Epoch, epoch, type NodeId } from '../../core/ids.ts';
-import { PROTOCOL_VERSION } from '../../rpc/protocol.ts';
+import { PROTOCOL_VERSION } from '../../platform/rpc/protocol.ts';
 import { Availability, type DefaultQuorum, type Share } from './availability.ts';
 import type { Problem } from './problem-text.ts';
 import { groupProblems, type HealthContext, memberProblems, ownProblems, transientProblems } from './problems.ts';

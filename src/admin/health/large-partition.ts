@@ -1,10 +1,10 @@
 /** A partition that a bucket with partition keys has made far larger than the others. Advice, not an outage. */
 
-import { tryStore } from '../../contracts/errors.ts';
-import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
 import { hasPartitionKeys } from '../../core/bucket-name.ts';
 import type { NodeId, Partition } from '../../core/ids.ts';
 import { sum } from '../../core/lists.ts';
+import { tryStore } from '../../platform/contracts/errors.ts';
+import type { CoordinatorDeps } from '../../replication/coordinator/coordinator-deps.ts';
 
 export interface LargePartition {
   readonly partition: Partition;

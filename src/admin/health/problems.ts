@@ -3,16 +3,16 @@
  * requests and `/v1/cluster/health` all use its texts. Problems contain no figures, so that equal ones can be counted.
  */
 
-import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import { byEntry } from '../../core/cluster/processes.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { formatList } from '../../core/lists.ts';
-import { SKEW_MS_MAX } from '../../membership/failure-detection/peer-clocks.ts';
-import type { Membership } from '../../membership/membership.ts';
-import type { MembershipView } from '../../membership/membership-view.ts';
-import { CATCHING_UP } from '../../membership/serving-state.ts';
-import { expiresLate } from '../../replica/expiry/late-expiry.ts';
+import type { CoordinatorDeps } from '../../replication/coordinator/coordinator-deps.ts';
+import { SKEW_MS_MAX } from '../../replication/membership/failure-detection/peer-clocks.ts';
+import type { Membership } from '../../replication/membership/membership.ts';
+import type { MembershipView } from '../../replication/membership/membership-view.ts';
+import { CATCHING_UP } from '../../replication/membership/serving-state.ts';
+import { expiresLate } from '../../replication/replica/expiry/late-expiry.ts';
 import type { RequestHistory } from '../request-history.ts';
 import type { SeenMember, SeenMembers } from '../seen-members.ts';
 import { hasCorruptReplicas, ownersAhead } from '../sync-view.ts';

@@ -1,12 +1,12 @@
 /** Whether clients can be served through this node, what it has to catch up with, and the cost of stopping it. */
 
-import { StoreError } from '../../contracts/errors.ts';
-import { requireView } from '../../coordinator/coordinator-deps.ts';
 import type { ClusterState, Member } from '../../core/cluster/cluster-state.ts';
 import { byEntry } from '../../core/cluster/processes.ts';
 import { type NodeId, partition } from '../../core/ids.ts';
-import type { MembershipView } from '../../membership/membership-view.ts';
-import { CATCHING_UP, NO_INCARNATION } from '../../membership/serving-state.ts';
+import { StoreError } from '../../platform/contracts/errors.ts';
+import { requireView } from '../../replication/coordinator/coordinator-deps.ts';
+import type { MembershipView } from '../../replication/membership/membership-view.ts';
+import { CATCHING_UP, NO_INCARNATION } from '../../replication/membership/serving-state.ts';
 import type { CatchUpView, DrainView, HintsView } from '../api.ts';
 import { byNumber, defaultLevels, hasQuorum, named, type Reachability } from '../seen-members.ts';
 import { type HealthContext, problemTexts } from './problems.ts';

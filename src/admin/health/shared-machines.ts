@@ -4,7 +4,7 @@ import type { ClusterState, Member } from '../../core/cluster/cluster-state.ts';
 import { locationOf } from '../../core/cluster/member-location.ts';
 import { mayOwn } from '../../core/cluster/staged-changes.ts';
 import { occurrences, sum } from '../../core/lists.ts';
-import type { MembershipView } from '../../membership/membership-view.ts';
+import type { MembershipView } from '../../replication/membership/membership-view.ts';
 import { byNumber, defaultLevels, hasQuorum, named } from '../seen-members.ts';
 
 export interface SharedMachines {

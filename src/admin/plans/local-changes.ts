@@ -1,10 +1,10 @@
-import { type ErrorDetails, StoreError } from '../../contracts/errors.ts';
-import { type CoordinatorDeps, requireView } from '../../coordinator/coordinator-deps.ts';
 import type { ClusterState, Member, StagedChange } from '../../core/cluster/cluster-state.ts';
 import { isSameChange, plannedOwnership, unknownNodeIn, withChanges } from '../../core/cluster/staged-changes.ts';
 import type { Epoch, MemberNumber, Partition } from '../../core/ids.ts';
-import type { Membership } from '../../membership/membership.ts';
-import { countdown } from '../../scheduling/countdown.ts';
+import { type ErrorDetails, StoreError } from '../../platform/contracts/errors.ts';
+import { countdown } from '../../platform/scheduling/countdown.ts';
+import { type CoordinatorDeps, requireView } from '../../replication/coordinator/coordinator-deps.ts';
+import type { Membership } from '../../replication/membership/membership.ts';
 import type { ClusterChanges, PlanView, PlanWarning, TransfersView } from '../api.ts';
 import { isLongSilent, type SeenMembers } from '../seen-members.ts';
 import { changeWarnings, type PlannedCluster, planView, planWarnings } from './plan-view.ts';

@@ -1,16 +1,16 @@
 import { pack } from 'msgpackr';
 import { z } from 'zod';
-import type { Store } from '../../contracts/ports.ts';
-import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
 import type { ClusterState, Member, PartitionOwners } from '../../core/cluster/cluster-state.ts';
 import { type MemberNumber, type NodeId, nodeId, type Partition, partition as partitionAt } from '../../core/ids.ts';
-import { unpackAs } from '../../encoding/message-pack.ts';
-import type { MembershipView } from '../../membership/membership-view.ts';
-import { queryMembers } from '../../membership/query-members.ts';
-import type { OwnershipSteps } from '../../repair/rebalancing/ownership-steps.ts';
-import type { RepairDeps } from '../../repair/repair-deps.ts';
-import type { RequestHandler } from '../../rpc/incoming.ts';
-import { defineMethod } from '../../rpc/method.ts';
+import type { Store } from '../../platform/contracts/ports.ts';
+import { unpackAs } from '../../platform/encoding/message-pack.ts';
+import type { RequestHandler } from '../../platform/rpc/incoming.ts';
+import { defineMethod } from '../../platform/rpc/method.ts';
+import type { CoordinatorDeps } from '../../replication/coordinator/coordinator-deps.ts';
+import type { MembershipView } from '../../replication/membership/membership-view.ts';
+import { queryMembers } from '../../replication/membership/query-members.ts';
+import type { OwnershipSteps } from '../../replication/repair/rebalancing/ownership-steps.ts';
+import type { RepairDeps } from '../../replication/repair/repair-deps.ts';
 import type { Transfer } from '../api.ts';
 
 /** Asks for the sizes of a node's partitions, and its transfers. */

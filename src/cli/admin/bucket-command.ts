@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
 import type { EffectiveProperties } from '../../admin/api.ts';
 import type { BucketChanges } from '../../client/bucket.ts';
-import { formatBytes, parseBytes, SIZE_FORMS } from '../../config/units.ts';
-import { FatalError } from '../../contracts/errors.ts';
 import { CONFLICT_NAMES } from '../../core/cluster/bucket-properties.ts';
+import { formatBytes, parseBytes, SIZE_FORMS } from '../../platform/config/units.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
 import { EXIT, type ExitWith } from '../exit-codes.ts';
 import { expecting, levelFrom, trueOrFalse, ttl } from '../option-values.ts';
 import { clientOf, remote, show } from '../remote-command.ts';

@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
 import type { BucketsView } from '../../admin/api.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
-import type { BucketUsage } from '../../coordinator/api.ts';
 import type { BucketProperties } from '../../core/cluster/bucket-properties.ts';
 import { readableSize } from '../../core/text/readable-size.ts';
+import type { BucketUsage } from '../../replication/coordinator/api.ts';
 import { EXIT, type ExitWith } from '../exit-codes.ts';
 import { clientOf, remote, show, type UrlOptions } from '../remote-command.ts';
 import { table } from '../terminal.ts';

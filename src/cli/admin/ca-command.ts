@@ -1,4 +1,4 @@
-import { FatalError } from '../../contracts/errors.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
 import { clusterFile, secretOf, trustedBy } from '../cluster-address.ts';
 import { EXIT } from '../exit-codes.ts';
 import { print } from '../terminal.ts';

@@ -3,7 +3,7 @@ import { type Command, Option } from 'commander';
 import type { DrainView } from '../../admin/api.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { reasonOf } from '../../client/http/reason-of.ts';
-import { FatalError } from '../../contracts/errors.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
 import { EXIT, type ExitWith } from '../exit-codes.ts';
 import { durationMs } from '../option-values.ts';
 import { clientOf, nextCommand, remote, type UrlOptions } from '../remote-command.ts';

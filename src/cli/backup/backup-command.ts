@@ -1,14 +1,14 @@
 import { join } from 'node:path';
 import { credentialsOf } from '../../client/requests/credentials.ts';
 import { openStream } from '../../client/requests/open-stream.ts';
-import { FatalError } from '../../contracts/errors.ts';
 import { BackupReader } from '../../features/backups/backup-reader.ts';
 import { receiveBackup } from '../../features/backups/backup-transfer.ts';
-import { storedIdentity } from '../../membership/joining/data-folder.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
+import { loadHashes } from '../../platform/system/hash.ts';
+import { storedIdentity } from '../../replication/membership/joining/data-folder.ts';
 import type { Checksum32, StateTable } from '../../storage/devices.ts';
 import { namesIn } from '../../storage/disk.ts';
 import { makeStateFolders } from '../../storage/state/state-folders.ts';
-import { loadHashes } from '../../system/hash.ts';
 import { EXIT } from '../exit-codes.ts';
 import { interruptible, type TrackProgress } from '../interruptible.ts';
 import { readableCount } from '../progress.ts';

@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { FatalError } from '../../contracts/errors.ts';
 import { BackupReader, damagedBackup, named } from '../../features/backups/backup-reader.ts';
 import { foundBackup } from '../../features/backups/backup-transfer.ts';
 import type { FoundBackup } from '../../features/backups/restored-cluster.ts';
-import { storedIdentity } from '../../membership/joining/data-folder.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
+import { storedIdentity } from '../../replication/membership/joining/data-folder.ts';
 import type { Checksum32 } from '../../storage/devices.ts';
 import { namesIn } from '../../storage/disk.ts';
 import { hasLoggedChanges } from '../../storage/log/file-log-device.ts';

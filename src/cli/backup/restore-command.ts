@@ -1,13 +1,13 @@
 import { join } from 'node:path';
-import { FatalError } from '../../contracts/errors.ts';
 import { nodesNamed } from '../../core/cluster/processes.ts';
 import { restoreBackup } from '../../features/backups/backup-transfer.ts';
 import { mergeBackups, type RestoreHashes } from '../../features/backups/merged-backups.ts';
 import { restoredCluster } from '../../features/backups/restored-cluster.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
+import { loadHashes } from '../../platform/system/hash.ts';
+import { systemRandom } from '../../platform/system/system-random.ts';
 import type { Checksum32 } from '../../storage/devices.ts';
 import { makeStateFolders } from '../../storage/state/state-folders.ts';
-import { loadHashes } from '../../system/hash.ts';
-import { systemRandom } from '../../system/system-random.ts';
 import { EXIT } from '../exit-codes.ts';
 import { interruptible, type TrackProgress } from '../interruptible.ts';
 import { readableCount } from '../progress.ts';

@@ -1,6 +1,6 @@
 import type { DeleteOptions, DeletePrefixOptions, ScanOptions } from '../../client/call-options.ts';
 import { PrefixDeletion } from '../../client/many-keys/prefix-deletion.ts';
-import { FatalError } from '../../contracts/errors.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
 import { EXIT } from '../exit-codes.ts';
 import { countOf, progressText, readableCount } from '../progress.ts';
 import type { UrlOptions } from '../remote-command.ts';

@@ -6,8 +6,8 @@ import { TRANSIENT } from '../../client/many-keys/bulk-retries.ts';
 import { NEWLINE } from '../../client/many-keys/listing.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 import { fieldsOf } from '../../client/requests/response.ts';
-import { FatalError } from '../../contracts/errors.ts';
 import { bufferOf } from '../../core/bytes.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
 
 /** Finds candidate lines without parsing them. Values have escaped quotes, but the operation of a map may match too. */
 const MARK = ',"tooLarge":{';

@@ -1,7 +1,7 @@
 import type { ListedEntry } from '../../client/many-keys/listing.ts';
 import type { Sibling } from '../../client/results.ts';
-import { FatalError } from '../../contracts/errors.ts';
 import { isJsonObject, parseExact, stringifyExact } from '../../core/text/exact-json.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
 import { EXIT } from '../exit-codes.ts';
 import { forTerminal, say } from '../terminal.ts';
 import { Spool } from './spool.ts';

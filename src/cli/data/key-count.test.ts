@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { loadHashes } from '../../system/hash.ts';
+import { loadHashes } from '../../platform/system/hash.ts';
 import { KeyCount } from './key-count.ts';
 
 it('a key that comes again does not count, however many there are', async () => {

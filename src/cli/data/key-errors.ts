@@ -1,4 +1,4 @@
-import { FatalError, messageOf } from '../../contracts/errors.ts';
+import { FatalError, messageOf } from '../../platform/contracts/errors.ts';
 import { say } from '../terminal.ts';
 
 /** After this many errors, the whole input is probably wrong. */

@@ -7,9 +7,9 @@ import { BULK_TIMEOUT_MS, BulkRetries, bulkWriteR, TRANSIENT } from '../../clien
 import { checkComplete } from '../../client/many-keys/listing.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 import type { Content, ReadResult } from '../../client/results.ts';
-import { messageOf } from '../../contracts/errors.ts';
 import { CRDT_RULES } from '../../core/crdt/crdt-rules.ts';
-import { type Hashes, loadHashes } from '../../system/hash.ts';
+import { messageOf } from '../../platform/contracts/errors.ts';
+import { type Hashes, loadHashes } from '../../platform/system/hash.ts';
 import {
   type DumpedCrdt,
   type DumpedExpiry,

@@ -3,7 +3,7 @@ import type { FeedEvent } from '../../client/many-keys/change-feed.ts';
 import type { ListedEntry } from '../../client/many-keys/listing.ts';
 import type { Sibling } from '../../client/results.ts';
 import { stringifyExact } from '../../core/text/exact-json.ts';
-import { jsonValue } from '../../encoding/json-value.ts';
+import { jsonValue } from '../../platform/encoding/json-value.ts';
 import { EXIT } from '../exit-codes.ts';
 import { onStopSignal } from '../process-signals.ts';
 import { clientOf, type UrlOptions } from '../remote-command.ts';

@@ -2,8 +2,8 @@ import { randomUUID } from 'node:crypto';
 import { type FileHandle, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { linesOf } from '../../client/requests/open-stream.ts';
-import { FatalError, messageOf } from '../../contracts/errors.ts';
 import { bufferOf } from '../../core/bytes.ts';
+import { FatalError, messageOf } from '../../platform/contracts/errors.ts';
 import { EXIT } from '../exit-codes.ts';
 
 const CHUNK_BYTES = 1024 * 1024;

@@ -1,5 +1,5 @@
 /** Recognises archives and compressed files, whose headers would otherwise be stored as a part of a table. */
-import { FatalError } from '../../contracts/errors.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
 import { EXIT } from '../exit-codes.ts';
 
 const TAR_HEADER_BYTES = 512;

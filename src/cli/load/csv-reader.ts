@@ -2,7 +2,7 @@ import { isUtf8 } from 'node:buffer';
 import { finished } from 'node:stream/promises';
 import { TextDecoder } from 'node:util';
 import { CsvError, type Info, type Parser, parse } from 'csv-parse';
-import { FatalError } from '../../contracts/errors.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
 import { EXIT } from '../exit-codes.ts';
 import { recoveryPoint } from './broken-row.ts';
 import type { TextReader } from './file-decoder.ts';

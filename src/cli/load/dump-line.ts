@@ -3,12 +3,12 @@ import { isUtf8 } from 'node:buffer';
 import type { Piece } from '../../client/collection.ts';
 import type { ListedEntry } from '../../client/many-keys/listing.ts';
 import type { StoredValue } from '../../client/stored-value.ts';
-import { messageOf } from '../../contracts/errors.ts';
 import { isWellFormed } from '../../core/bytes.ts';
 import { CRDT_RULES } from '../../core/crdt/crdt-rules.ts';
 import { ExactNumber, isJsonObject, parseExact, rounded, stringifyExact } from '../../core/text/exact-json.ts';
 import { CRDT_TYPES, type CrdtType } from '../../core/versions/version.ts';
-import { decodeBase64 } from '../../encoding/json-value.ts';
+import { messageOf } from '../../platform/contracts/errors.ts';
+import { decodeBase64 } from '../../platform/encoding/json-value.ts';
 import { exactOperation } from '../data/exact-operation.ts';
 import { readTime } from './written-time.ts';
 

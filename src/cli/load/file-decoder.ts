@@ -1,6 +1,6 @@
 import { TextDecoder } from 'node:util';
-import { FatalError } from '../../contracts/errors.ts';
 import { encodingOf } from '../../core/text/text-encoding.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
 import { EXIT } from '../exit-codes.ts';
 
 export interface TextReader {

@@ -1,5 +1,5 @@
-import { FatalError, messageOf } from '../../contracts/errors.ts';
 import { LineSplitter } from '../../core/text/line-splitter.ts';
+import { FatalError, messageOf } from '../../platform/contracts/errors.ts';
 import type { KeyCount } from '../data/key-count.ts';
 import type { KeyToWrite } from '../data/key-writer.ts';
 import { EXIT } from '../exit-codes.ts';

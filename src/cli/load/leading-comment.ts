@@ -1,4 +1,4 @@
-import { FatalError } from '../../contracts/errors.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
 import { EXIT } from '../exit-codes.ts';
 
 const COMMENTS = /^(?:\s*(?:(?:#|\/\/|--).*|\/\*[\s\S]*?\*\/))+\s*/;

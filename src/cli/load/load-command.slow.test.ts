@@ -7,8 +7,8 @@ import { CannedServer } from '../../../test/support/canned-server.ts';
 import { quorate } from '../../../test/support/command-line.ts';
 import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
 import { QuorateClient } from '../../client/quorate-client.ts';
-import { StoreError } from '../../contracts/errors.ts';
-import type { GetRequest, GetResult, WriteRequest, WriteResult } from '../../coordinator/api.ts';
+import { StoreError } from '../../platform/contracts/errors.ts';
+import type { GetRequest, GetResult, WriteRequest, WriteResult } from '../../replication/coordinator/api.ts';
 import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 
 /**

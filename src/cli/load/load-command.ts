@@ -1,9 +1,9 @@
 import { createReadStream, fstatSync, openSync } from 'node:fs';
 import type { BatchOptions } from '../../client/call-options.ts';
 import { bucketPath } from '../../client/object-path.ts';
-import { FatalError, messageOf } from '../../contracts/errors.ts';
 import { readableSize } from '../../core/text/readable-size.ts';
-import { loadHashes } from '../../system/hash.ts';
+import { FatalError, messageOf } from '../../platform/contracts/errors.ts';
+import { loadHashes } from '../../platform/system/hash.ts';
 import { bulkClientOf } from '../data/bulk-client.ts';
 import { KeyCount } from '../data/key-count.ts';
 import { type KeyToWrite, KeyWriter } from '../data/key-writer.ts';

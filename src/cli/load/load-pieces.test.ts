@@ -3,9 +3,9 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { quorate } from '../../../test/support/command-line.ts';
 import { startRedis } from '../../../test/support/redis-server.ts';
 import { QuorateClient } from '../../client/quorate-client.ts';
-import { StoreError } from '../../contracts/errors.ts';
-import type { WriteRequest, WriteResult } from '../../coordinator/api.ts';
 import { CONTENT_TYPES } from '../../features/collections/types/json-form.ts';
+import { StoreError } from '../../platform/contracts/errors.ts';
+import type { WriteRequest, WriteResult } from '../../replication/coordinator/api.ts';
 import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 
 /** Applies a write once for each idempotency key. For the key `unsure`, it reports that only at the fifth attempt. */

@@ -1,6 +1,6 @@
 /** Recognises the exports of other stores, which must be converted before they are loaded. */
 import { isJsonObject } from '../../core/text/exact-json.ts';
-import { decodeBase64 } from '../../encoding/json-value.ts';
+import { decodeBase64 } from '../../platform/encoding/json-value.ts';
 
 interface ExportFormat {
   readonly store: string;

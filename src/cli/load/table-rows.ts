@@ -1,4 +1,4 @@
-import { FatalError } from '../../contracts/errors.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
 import { EXIT } from '../exit-codes.ts';
 import type { TableRow } from './csv-reader.ts';
 import type { DumpedKey } from './dump-line.ts';

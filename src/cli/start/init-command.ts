@@ -1,9 +1,9 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { parseConfig } from '../../config/load-config.ts';
-import { FatalError } from '../../contracts/errors.ts';
+import { parseConfig } from '../../platform/config/load-config.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
+import { newSecret } from '../../platform/system/cluster-secret.ts';
 import { leftoversOf, writeAtomically } from '../../storage/atomic-file.ts';
-import { newSecret } from '../../system/cluster-secret.ts';
 import { PACKAGED } from '../cluster-file.ts';
 import { DEFAULT_FILE } from '../default-file.ts';
 import { EXIT } from '../exit-codes.ts';

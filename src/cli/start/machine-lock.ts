@@ -1,9 +1,9 @@
 /** Locks out a second `quorate start`, which would otherwise retry until the first one stops, and then take over. */
 import { createHash } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { NodeConfig } from '../../config/cluster-config.ts';
-import { FatalError } from '../../contracts/errors.ts';
-import { listenLocally } from '../../rpc/transport/local-socket.ts';
+import type { NodeConfig } from '../../platform/config/cluster-config.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
+import { listenLocally } from '../../platform/rpc/transport/local-socket.ts';
 import { lockFolder } from '../../storage/folder-lock.ts';
 import { sayNonBlocking } from '../terminal.ts';
 

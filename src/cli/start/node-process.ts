@@ -1,10 +1,10 @@
-import type { ClusterConfig } from '../../config/cluster-config.ts';
-import { nodeOf } from '../../config/load-config.ts';
-import { FatalError } from '../../contracts/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
-import type { ProcessMessage } from '../../serving/supervised-process.ts';
-import { endProcess, isThreadBusy } from '../../system/end-process.ts';
-import type { LogLevel } from '../../system/pino-logger.ts';
+import type { ClusterConfig } from '../../platform/config/cluster-config.ts';
+import { nodeOf } from '../../platform/config/load-config.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
+import { endProcess, isThreadBusy } from '../../platform/system/end-process.ts';
+import type { LogLevel } from '../../platform/system/pino-logger.ts';
+import type { ProcessMessage } from '../../server/serving/supervised-process.ts';
 import { EXIT } from '../exit-codes.ts';
 import { sayNonBlocking } from '../terminal.ts';
 import { HEARTBEAT_MS } from './hang-detector.ts';

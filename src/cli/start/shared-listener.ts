@@ -1,13 +1,13 @@
 /** The shared address of a machine's processes. It passes whole connections (40 µs each), so requests cost nothing. */
 import type { ChildProcess } from 'node:child_process';
 import { createServer, type Socket } from 'node:net';
-import { cannotListen } from '../../contracts/errors.ts';
 import { httpUrl } from '../../core/text/http-url.ts';
-import { PauseDetector } from '../../membership/failure-detection/heartbeats.ts';
-import { LISTEN_BACKLOG, ListenQueue } from '../../serving/listen-queue.ts';
-import { toMachineTime } from '../../serving/machine-time.ts';
-import type { Metrics, ProcessMessage, SupervisorMessage } from '../../serving/supervised-process.ts';
-import { systemClock } from '../../system/system-clock.ts';
+import { cannotListen } from '../../platform/contracts/errors.ts';
+import { systemClock } from '../../platform/system/system-clock.ts';
+import { PauseDetector } from '../../replication/membership/failure-detection/heartbeats.ts';
+import { LISTEN_BACKLOG, ListenQueue } from '../../server/serving/listen-queue.ts';
+import { toMachineTime } from '../../server/serving/machine-time.ts';
+import type { Metrics, ProcessMessage, SupervisorMessage } from '../../server/serving/supervised-process.ts';
 import { sayNonBlocking } from '../terminal.ts';
 import { HEARTBEAT_MS, type Liveness } from './hang-detector.ts';
 

@@ -1,8 +1,8 @@
-import type { ClusterConfig, NodeConfig } from '../../config/cluster-config.ts';
-import { ID_VARIABLE } from '../../config/environment.ts';
-import { nodeOf } from '../../config/load-config.ts';
-import { shareOfLimits } from '../../config/processes.ts';
-import type { LogLevel } from '../../system/pino-logger.ts';
+import type { ClusterConfig, NodeConfig } from '../../platform/config/cluster-config.ts';
+import { ID_VARIABLE } from '../../platform/config/environment.ts';
+import { nodeOf } from '../../platform/config/load-config.ts';
+import { shareOfLimits } from '../../platform/config/processes.ts';
+import type { LogLevel } from '../../platform/system/pino-logger.ts';
 import { localConfig } from '../cluster-file.ts';
 import { EXIT } from '../exit-codes.ts';
 import { type RunNode, runNodeProcess } from './node-process.ts';

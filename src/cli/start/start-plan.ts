@@ -1,9 +1,9 @@
 import { statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { type ClusterConfig, type NodeConfig, PATHS_OF_VARIABLES } from '../../config/cluster-config.ts';
-import { unknownVariables } from '../../config/environment.ts';
-import { nodeOf } from '../../config/load-config.ts';
-import { FatalError } from '../../contracts/errors.ts';
+import { type ClusterConfig, type NodeConfig, PATHS_OF_VARIABLES } from '../../platform/config/cluster-config.ts';
+import { unknownVariables } from '../../platform/config/environment.ts';
+import { nodeOf } from '../../platform/config/load-config.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
 import { localConfig } from '../cluster-file.ts';
 import { localNodes } from '../local-nodes.ts';
 import { ownCommand, say, sayNonBlocking } from '../terminal.ts';

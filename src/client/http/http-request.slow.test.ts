@@ -6,7 +6,7 @@ import { buffer } from 'node:stream/consumers';
 import { createServer as createSecureServer } from 'node:tls';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { closedAddress, listenAlone } from '../../../test/support/canned-server.ts';
-import { certificateAuthority } from '../../system/certificate-authority.ts';
+import { certificateAuthority } from '../../platform/system/certificate-authority.ts';
 import { QuorateClient } from '../quorate-client.ts';
 import { openStream } from '../requests/open-stream.ts';
 

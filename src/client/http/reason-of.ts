@@ -1,5 +1,5 @@
 import { types } from 'node:util';
-import { messageOf } from '../../contracts/errors.ts';
+import { messageOf } from '../../platform/contracts/errors.ts';
 
 /** `ECONNREFUSED` and the like, otherwise the error's message. */
 export function reasonOf(error: unknown): string {

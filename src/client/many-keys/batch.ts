@@ -2,7 +2,7 @@ import { unpack } from 'msgpackr';
 import { bufferOf, isWellFormed } from '../../core/bytes.ts';
 import { stringifyExact, trackRounding } from '../../core/text/exact-json.ts';
 import type { CrdtType } from '../../core/versions/version.ts';
-import { packDocument } from '../../encoding/message-pack.ts';
+import { packDocument } from '../../platform/encoding/message-pack.ts';
 import {
   checkConditions,
   expiryIn,

@@ -1,4 +1,4 @@
-import { messageOf } from '../../contracts/errors.ts';
+import { messageOf } from '../../platform/contracts/errors.ts';
 import { ClientError, type ProblemFields } from '../client-error.ts';
 import type { HttpMessage } from '../http/connection-pool.ts';
 import { canExpectContinue, HttpRequest, type RequestHandler } from '../http/http-request.ts';

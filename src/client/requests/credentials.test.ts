@@ -1,7 +1,7 @@
 import https from 'node:https';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type CannedAnswer, CannedServer, FACTS, type RecordedRequest } from '../../../test/support/canned-server.ts';
-import { certificateAuthority } from '../../system/certificate-authority.ts';
+import { certificateAuthority } from '../../platform/system/certificate-authority.ts';
 import { QuorateClient } from '../quorate-client.ts';
 import { credentialsOf } from './credentials.ts';
 import { openStream } from './open-stream.ts';

@@ -7,7 +7,7 @@ import {
   problem,
   type RecordedRequest,
 } from '../../../test/support/canned-server.ts';
-import { packDocument } from '../../encoding/message-pack.ts';
+import { packDocument } from '../../platform/encoding/message-pack.ts';
 import type { ClientOptions } from '../call-options.ts';
 import { QuorateClient } from '../quorate-client.ts';
 

@@ -10,11 +10,11 @@
  * Source: Dean and Barroso, "The Tail at Scale" (CACM 2013).
  */
 
-import type { Clock } from '../../contracts/ports.ts';
 import { HedgeBudget } from '../../core/hedging/hedge-budget.ts';
 import { PeerLateness } from '../../core/hedging/peer-lateness.ts';
 import { type NodeId, nodeId } from '../../core/ids.ts';
-import { systemClock } from '../../system/system-clock.ts';
+import type { Clock } from '../../platform/contracts/ports.ts';
+import { systemClock } from '../../platform/system/system-clock.ts';
 
 /**
  * Requests that two nodes may both execute, in either order. No write is among them: a duplicate can restore an element

@@ -1,5 +1,5 @@
-import type { WriteOutcome } from '../../contracts/errors.ts';
 import { bufferOf } from '../../core/bytes.ts';
+import type { WriteOutcome } from '../../platform/contracts/errors.ts';
 import { ClientError, type ProblemFields, withOutcome } from '../client-error.ts';
 import { definedFields } from '../defined-fields.ts';
 import type { HttpResponse } from '../http/http-response.ts';

@@ -3,7 +3,7 @@ import dns from 'node:dns';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { type CannedAnswer, CannedServer, closedAddress, FACTS, problem } from '../../../test/support/canned-server.ts';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { packDocument } from '../../encoding/message-pack.ts';
+import { packDocument } from '../../platform/encoding/message-pack.ts';
 import { QuorateClient } from '../quorate-client.ts';
 import { readyCheck } from '../routing/failed-nodes.ts';
 import { FixedOrder } from '../routing/node-order.ts';

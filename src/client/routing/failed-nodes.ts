@@ -1,8 +1,8 @@
 /** Circuit breaker: nodes that have failed are tried last until they are ready again. */
 
-import type { Clock } from '../../contracts/ports.ts';
 import { backoffMs, jitteredBackoffMs } from '../../core/backoff.ts';
-import { systemClock } from '../../system/system-clock.ts';
+import type { Clock } from '../../platform/contracts/ports.ts';
+import { systemClock } from '../../platform/system/system-clock.ts';
 import { ConnectionPool } from '../http/connection-pool.ts';
 import { getInBackground } from '../http/get-in-background.ts';
 import type { Credentials } from '../requests/credentials.ts';

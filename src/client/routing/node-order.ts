@@ -1,6 +1,6 @@
-import type { Clock } from '../../contracts/ports.ts';
 import type { ClientAddress } from '../../core/cluster/cluster-state.ts';
 import { httpUrl } from '../../core/text/http-url.ts';
+import type { Clock } from '../../platform/contracts/ports.ts';
 import { badArgument, type ClientError } from '../client-error.ts';
 import { FailedNodes, type ReadyCheck } from './failed-nodes.ts';
 import type { GivenZones } from './zones.ts';

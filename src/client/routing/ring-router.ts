@@ -1,9 +1,9 @@
 import type { ClusterView, RingView } from '../../admin/api.ts';
-import type { Clock } from '../../contracts/ports.ts';
 import { objectKey, partition as partitionAt } from '../../core/ids.ts';
 import { isPartitionCount, partitioner } from '../../core/ring/partitioner.ts';
-import { loadHashes } from '../../system/hash.ts';
-import { systemClock } from '../../system/system-clock.ts';
+import type { Clock } from '../../platform/contracts/ports.ts';
+import { loadHashes } from '../../platform/system/hash.ts';
+import { systemClock } from '../../platform/system/system-clock.ts';
 import type { Credentials } from '../requests/credentials.ts';
 import { badResponse, documentOf, type NodeResponse, problemOf } from '../requests/response.ts';
 import { Transport } from '../requests/transport.ts';

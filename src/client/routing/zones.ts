@@ -1,7 +1,7 @@
 /** With `local_quorum`, a response reflects the zone of the node that was asked. So hedges must stay in that zone. */
 import type { ClusterView } from '../../admin/api.ts';
-import type { Clock } from '../../contracts/ports.ts';
-import { systemClock } from '../../system/system-clock.ts';
+import type { Clock } from '../../platform/contracts/ports.ts';
+import { systemClock } from '../../platform/system/system-clock.ts';
 import { ConnectionPool } from '../http/connection-pool.ts';
 import { getInBackground } from '../http/get-in-background.ts';
 import type { Credentials } from '../requests/credentials.ts';

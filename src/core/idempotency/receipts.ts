@@ -15,7 +15,7 @@
  *
  * Why does a write inherit these receipts even after their timeout? An owner that has stored a copy in time, and was then paused,
  * brings it any time later. Without the receipt, that copy would be a sibling, or outlive a delete. So a write omits
- * only those that are proven to be *spent*: see `repair/anti-entropy/spent-receipts.ts`.
+ * only those that are proven to be *spent*: see `replication/repair/anti-entropy/spent-receipts.ts`.
  *
  * Laws, for each of the four sorts and its quota `q`, with `r(H)` the latest `q` receipts of the writes `H`, one for each name:
  * 1. `r(A ∪ B) = r(r(A) ∪ r(B))`. So it does not matter in which order siblings are joined, or at which owner.

@@ -1,5 +1,5 @@
-import { FatalError, StoreError } from '../../contracts/errors.ts';
 import { DecodeError } from '../../core/bytes.ts';
+import { FatalError, StoreError } from '../../platform/contracts/errors.ts';
 import type { Checksum32, StateEntry, StateTable } from '../../storage/devices.ts';
 import type { StateFileReader } from '../../storage/state/pages/state-file-reader.ts';
 import { checkedContent, EVERYTHING, metaStateKey } from '../../storage/state/state-format.ts';

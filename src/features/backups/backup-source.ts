@@ -1,5 +1,3 @@
-import { StoreError } from '../../contracts/errors.ts';
-import { type MetaChange, sleep } from '../../contracts/ports.ts';
 import { bucketsDeletedSince, type CopyEpochs } from '../../core/cluster/bucket-deletion.ts';
 import {
   bucketOf,
@@ -12,13 +10,20 @@ import {
   type Partition,
   partition,
 } from '../../core/ids.ts';
-import { CatchUp } from '../../membership/joining/catch-up.ts';
-import { BACKUP, foundersRecord, identityRecord, storedIdentity } from '../../membership/joining/data-folder.ts';
-import type { MembershipView } from '../../membership/membership-view.ts';
-import type { ServingState } from '../../membership/serving-state.ts';
-import type { RepairDeps } from '../../repair/repair-deps.ts';
-import { hintKey } from '../../replica/hints/hint-format.ts';
-import { storeErrorOf } from '../../replica/partition/record-errors.ts';
+import { StoreError } from '../../platform/contracts/errors.ts';
+import { type MetaChange, sleep } from '../../platform/contracts/ports.ts';
+import { CatchUp } from '../../replication/membership/joining/catch-up.ts';
+import {
+  BACKUP,
+  foundersRecord,
+  identityRecord,
+  storedIdentity,
+} from '../../replication/membership/joining/data-folder.ts';
+import type { MembershipView } from '../../replication/membership/membership-view.ts';
+import type { ServingState } from '../../replication/membership/serving-state.ts';
+import type { RepairDeps } from '../../replication/repair/repair-deps.ts';
+import { hintKey } from '../../replication/replica/hints/hint-format.ts';
+import { storeErrorOf } from '../../replication/replica/partition/record-errors.ts';
 import type { Checksum32 } from '../../storage/devices.ts';
 import { isLastPage } from '../../storage/last-page.ts';
 import type { LogRecord, ObjectRecord } from '../../storage/log/log-format.ts';

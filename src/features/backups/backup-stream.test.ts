@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { p1 } from '../../../test/support/storage.ts';
-import { BACKUP } from '../../membership/joining/data-folder.ts';
-import { loadHashes } from '../../system/hash.ts';
+import { loadHashes } from '../../platform/system/hash.ts';
+import { BACKUP } from '../../replication/membership/joining/data-folder.ts';
 import { endOf, FrameWriter, framesIn } from './backup-stream.ts';
 
 const { checksum32 } = await loadHashes();

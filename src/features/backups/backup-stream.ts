@@ -11,14 +11,14 @@
 
 import { pack, unpack } from 'msgpackr';
 import { z } from 'zod';
-import { FatalError } from '../../contracts/errors.ts';
-import type { MetaChange } from '../../contracts/ports.ts';
 import { DecodeError } from '../../core/bytes.ts';
 import type { CopyEpochs } from '../../core/cluster/bucket-deletion.ts';
 import type { ClusterState } from '../../core/cluster/cluster-state.ts';
 import { epoch } from '../../core/ids.ts';
-import { BACKUP } from '../../membership/joining/data-folder.ts';
-import { decodeState, encodeState } from '../../membership/raft-group/command-codec.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
+import type { MetaChange } from '../../platform/contracts/ports.ts';
+import { BACKUP } from '../../replication/membership/joining/data-folder.ts';
+import { decodeState, encodeState } from '../../replication/membership/raft-group/command-codec.ts';
 import type { Checksum32 } from '../../storage/devices.ts';
 import { GroupBuffer, groupAt, type LogRecord, recordsOf } from '../../storage/log/log-format.ts';
 

@@ -1,10 +1,10 @@
-import type { MetaChange } from '../../contracts/ports.ts';
 import { DecodeError } from '../../core/bytes.ts';
 import { decodeContainer } from '../../core/causality/container.ts';
 import { actorIncarnation, type Dot } from '../../core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, hasDot } from '../../core/causality/dot-set.ts';
 import type { Partition } from '../../core/ids.ts';
-import { decodeHint, HINTS } from '../../replica/hints/hint-format.ts';
+import type { MetaChange } from '../../platform/contracts/ports.ts';
+import { decodeHint, HINTS } from '../../replication/replica/hints/hint-format.ts';
 import type { Checksum32, StateEntry, StateTable, StateWrite } from '../../storage/devices.ts';
 import type { LogRecord } from '../../storage/log/log-format.ts';
 import {

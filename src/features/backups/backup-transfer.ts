@@ -1,9 +1,9 @@
 import { pack } from 'msgpackr';
-import { FatalError } from '../../contracts/errors.ts';
-import type { MetaChange } from '../../contracts/ports.ts';
 import { DecodeError } from '../../core/bytes.ts';
-import { CatchUp } from '../../membership/joining/catch-up.ts';
-import { BACKUP, storedIdentity } from '../../membership/joining/data-folder.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
+import type { MetaChange } from '../../platform/contracts/ports.ts';
+import { CatchUp } from '../../replication/membership/joining/catch-up.ts';
+import { BACKUP, storedIdentity } from '../../replication/membership/joining/data-folder.ts';
 import type { Checksum32, StateEntry, StateTable } from '../../storage/devices.ts';
 import { BackupReader, damagedBackup } from './backup-reader.ts';
 import {

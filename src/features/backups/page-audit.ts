@@ -1,4 +1,3 @@
-import type { Store } from '../../contracts/ports.ts';
 import { bufferOf } from '../../core/bytes.ts';
 import type { Container } from '../../core/causality/container.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
@@ -8,7 +7,8 @@ import type { PageReference } from '../../core/pages/page.ts';
 import { isPageKey, ownerKeyOf, pageKeyOf, pageNameIn } from '../../core/pages/page-keys.ts';
 import { isLinearizable } from '../../core/versions/encoded-version.ts';
 import { pagedHeadIn } from '../../core/versions/version.ts';
-import { decodeStored } from '../../replica/partition/record-errors.ts';
+import type { Store } from '../../platform/contracts/ports.ts';
+import { decodeStored } from '../../replication/replica/partition/record-errors.ts';
 import { pageIn } from '../collections/pages/page-store.ts';
 import { referencesOfHead, referencesOfPage } from '../collections/tree/page-format.ts';
 

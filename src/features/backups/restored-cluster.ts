@@ -1,5 +1,3 @@
-import { FatalError } from '../../contracts/errors.ts';
-import type { MetaChange, Random } from '../../contracts/ports.ts';
 import { withoutAnnouncement } from '../../core/cluster/announcement.ts';
 import { mayHideDeletedKeys } from '../../core/cluster/bucket-deletion.ts';
 import type { Addresses, ClusterState } from '../../core/cluster/cluster-state.ts';
@@ -7,7 +5,9 @@ import { isMember } from '../../core/cluster/member-status.ts';
 import { newRecoveryId, recoveredState } from '../../core/cluster/recovery.ts';
 import { logIndex, type MemberNumber, type NodeId, type Partition, partition as partitionAt } from '../../core/ids.ts';
 import { foundingState } from '../../core/raft/types.ts';
-import { CatchUp } from '../../membership/joining/catch-up.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
+import type { MetaChange, Random } from '../../platform/contracts/ports.ts';
+import { CatchUp } from '../../replication/membership/joining/catch-up.ts';
 import {
   BACKUP,
   formatOf,
@@ -15,10 +15,10 @@ import {
   identityRecord,
   newIdentity,
   type StoreIdentity,
-} from '../../membership/joining/data-folder.ts';
-import { MembershipView } from '../../membership/membership-view.ts';
-import { encodeState } from '../../membership/raft-group/command-codec.ts';
-import { startingRecords } from '../../membership/raft-group/raft-storage.ts';
+} from '../../replication/membership/joining/data-folder.ts';
+import { MembershipView } from '../../replication/membership/membership-view.ts';
+import { encodeState } from '../../replication/membership/raft-group/command-codec.ts';
+import { startingRecords } from '../../replication/membership/raft-group/raft-storage.ts';
 import type { BackupMetadata, BackupTotals } from './backup-stream.ts';
 import { splitFactorOf, splitOwnership } from './split-partitions.ts';
 

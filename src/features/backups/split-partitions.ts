@@ -1,9 +1,9 @@
-import { FatalError } from '../../contracts/errors.ts';
 import type { ClusterState } from '../../core/cluster/cluster-state.ts';
 import { type ObjectKey, type Partition, partition as partitionAt } from '../../core/ids.ts';
 import { withPageKeys } from '../../core/pages/page-keys.ts';
 import { isPartitionCount, PARTITIONS_MAX, partitioner } from '../../core/ring/partitioner.ts';
-import { decodeHint, encodeHint, HINTS, parseHintKey } from '../../replica/hints/hint-format.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
+import { decodeHint, encodeHint, HINTS, parseHintKey } from '../../replication/replica/hints/hint-format.ts';
 import type { StateEntry } from '../../storage/devices.ts';
 import { clockKey, objectStateKey, parseStateKey } from '../../storage/state/state-format.ts';
 

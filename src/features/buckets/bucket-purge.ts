@@ -2,12 +2,12 @@ import { waitsFor } from '../../core/cluster/bucket-deletion.ts';
 import type { RunningDeletion } from '../../core/cluster/cluster-state.ts';
 import { type Epoch, type ObjectKey, objectKey, type Partition, partition as partitionAt } from '../../core/ids.ts';
 import { memoized } from '../../core/memoized.ts';
-import type { ServingState } from '../../membership/serving-state.ts';
-import type { RepairDeps } from '../../repair/repair-deps.ts';
-import { keyPrefixesOf } from '../../replica/deleted-buckets.ts';
-import { storeErrorOf } from '../../replica/partition/record-errors.ts';
-import type { PacedJob } from '../../scheduling/pacer.ts';
-import { PeriodicTask } from '../../scheduling/periodic-task.ts';
+import type { PacedJob } from '../../platform/scheduling/pacer.ts';
+import { PeriodicTask } from '../../platform/scheduling/periodic-task.ts';
+import type { ServingState } from '../../replication/membership/serving-state.ts';
+import type { RepairDeps } from '../../replication/repair/repair-deps.ts';
+import { keyPrefixesOf } from '../../replication/replica/deleted-buckets.ts';
+import { storeErrorOf } from '../../replication/replica/partition/record-errors.ts';
 import type { KeyHistories } from '../linearizable/acceptor/key-histories.ts';
 import type { PromiseStore } from '../linearizable/acceptor/promise-store.ts';
 

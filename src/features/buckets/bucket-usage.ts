@@ -1,14 +1,14 @@
 /** The keys and bytes of buckets in the whole cluster, summed from the counts that owners keep. */
 
-import type { Accuracy, BucketPage, BucketUsage, KeyCount, UsageOfBucket } from '../../coordinator/api.ts';
-import { requireView } from '../../coordinator/coordinator-deps.ts';
-import { requireClientView } from '../../coordinator/outdated-view.ts';
 import { dotCount, equalDotSets } from '../../core/causality/dot-set.ts';
 import { consistencyOf, propertiesIn } from '../../core/cluster/bucket-properties.ts';
 import { compareKeys, type NodeId, type Partition } from '../../core/ids.ts';
 import { majorityOf } from '../../core/quorum/quorum-spec.ts';
-import type { MembershipView } from '../../membership/membership-view.ts';
-import { checkNotDeleting } from '../../replica/deleted-buckets.ts';
+import type { Accuracy, BucketPage, BucketUsage, KeyCount, UsageOfBucket } from '../../replication/coordinator/api.ts';
+import { requireView } from '../../replication/coordinator/coordinator-deps.ts';
+import { requireClientView } from '../../replication/coordinator/outdated-view.ts';
+import type { MembershipView } from '../../replication/membership/membership-view.ts';
+import { checkNotDeleting } from '../../replication/replica/deleted-buckets.ts';
 import { type ListingDeps, partitionsOf } from '../listings/key-search.ts';
 import { type BucketRow, COUNT_KEYS, type CountsRequest, type PartitionCounts } from './owned-counts.ts';
 

@@ -1,7 +1,3 @@
-import { StoreError } from '../../contracts/errors.ts';
-import { sleep } from '../../contracts/ports.ts';
-import { requireView } from '../../coordinator/coordinator-deps.ts';
-import { requireClientView } from '../../coordinator/outdated-view.ts';
 import {
   type BucketProperties,
   type ConversionStage,
@@ -10,9 +6,13 @@ import {
 } from '../../core/cluster/bucket-properties.ts';
 import { quorumDefaults } from '../../core/cluster/cluster-state.ts';
 import { decodedObjectKey, keyOf, type NodeId, objectKey } from '../../core/ids.ts';
-import type { Membership } from '../../membership/membership.ts';
-import { checkNotDeleting, mayBeDeleted } from '../../replica/deleted-buckets.ts';
-import { countdown } from '../../scheduling/countdown.ts';
+import { StoreError } from '../../platform/contracts/errors.ts';
+import { sleep } from '../../platform/contracts/ports.ts';
+import { countdown } from '../../platform/scheduling/countdown.ts';
+import { requireView } from '../../replication/coordinator/coordinator-deps.ts';
+import { requireClientView } from '../../replication/coordinator/outdated-view.ts';
+import type { Membership } from '../../replication/membership/membership.ts';
+import { checkNotDeleting, mayBeDeleted } from '../../replication/replica/deleted-buckets.ts';
 import type { ListingDeps } from '../listings/key-search.ts';
 import { deleteBucket, deletionWaitsFor } from './delete-bucket.ts';
 import { type FirstKeyReply, firstKeys } from './first-keys.ts';

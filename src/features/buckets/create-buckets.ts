@@ -1,4 +1,4 @@
-import type { Membership } from '../../membership/membership.ts';
+import type { Membership } from '../../replication/membership/membership.ts';
 import type { ListingDeps } from '../listings/key-search.ts';
 import { Buckets } from './buckets.ts';
 import { FIRST_KEY, firstKeyHandler } from './first-keys.ts';

@@ -1,11 +1,11 @@
-import { StoreError } from '../../contracts/errors.ts';
-import { sleep } from '../../contracts/ports.ts';
-import { type CoordinatorDeps, requireView } from '../../coordinator/coordinator-deps.ts';
 import { deletionOf, waitsFor } from '../../core/cluster/bucket-deletion.ts';
 import type { ClusterState } from '../../core/cluster/cluster-state.ts';
 import type { NodeId } from '../../core/ids.ts';
-import type { Membership } from '../../membership/membership.ts';
-import { countdown } from '../../scheduling/countdown.ts';
+import { StoreError } from '../../platform/contracts/errors.ts';
+import { sleep } from '../../platform/contracts/ports.ts';
+import { countdown } from '../../platform/scheduling/countdown.ts';
+import { type CoordinatorDeps, requireView } from '../../replication/coordinator/coordinator-deps.ts';
+import type { Membership } from '../../replication/membership/membership.ts';
 import { firstKeys } from './first-keys.ts';
 
 const POLL_MS = 10;

@@ -1,14 +1,14 @@
 /** Finds out whether any member holds data of a bucket, before the bucket becomes linearizable or is deleted. */
 
-import { StoreError } from '../../contracts/errors.ts';
-import type { StoredObject } from '../../contracts/ports.ts';
-import { type CoordinatorDeps, requireView } from '../../coordinator/coordinator-deps.ts';
 import { type ByteReader, ByteWriter, tryDecode } from '../../core/bytes.ts';
 import { decodeContainer } from '../../core/causality/container.ts';
 import { type Epoch, epoch, type ObjectKey, objectKey, partition } from '../../core/ids.ts';
-import { type MemberReply, queryMembers } from '../../membership/query-members.ts';
-import type { RequestHandler } from '../../rpc/incoming.ts';
-import { defineMethod } from '../../rpc/method.ts';
+import { StoreError } from '../../platform/contracts/errors.ts';
+import type { StoredObject } from '../../platform/contracts/ports.ts';
+import type { RequestHandler } from '../../platform/rpc/incoming.ts';
+import { defineMethod } from '../../platform/rpc/method.ts';
+import { type CoordinatorDeps, requireView } from '../../replication/coordinator/coordinator-deps.ts';
+import { type MemberReply, queryMembers } from '../../replication/membership/query-members.ts';
 
 export const FIRST_KEY = defineMethod('vacancy', 13, { hasEpoch: true });
 

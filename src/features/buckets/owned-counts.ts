@@ -1,6 +1,3 @@
-import type { BucketUsage } from '../../coordinator/api.ts';
-import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
-import type { OwnerMethod } from '../../coordinator/queries/owner-queries.ts';
 import { type ByteReader, type ByteWriter, DecodeError, readList } from '../../core/bytes.ts';
 import { type DotSet, readDotSet, writeDotSet } from '../../core/causality/dot-set.ts';
 import {
@@ -12,7 +9,10 @@ import {
   partition as partitionOf,
 } from '../../core/ids.ts';
 import { isTombstone } from '../../core/versions/encoded-version.ts';
-import { defineMethod } from '../../rpc/method.ts';
+import { defineMethod } from '../../platform/rpc/method.ts';
+import type { BucketUsage } from '../../replication/coordinator/api.ts';
+import type { CoordinatorDeps } from '../../replication/coordinator/coordinator-deps.ts';
+import type { OwnerMethod } from '../../replication/coordinator/queries/owner-queries.ts';
 import { readableClock } from '../listings/key-source.ts';
 
 /** Asks an owner for the keys and bytes of buckets in some of its partitions. */

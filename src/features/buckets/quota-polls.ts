@@ -1,7 +1,7 @@
 import type { ClusterState } from '../../core/cluster/cluster-state.ts';
 import type { Partition } from '../../core/ids.ts';
-import { rethrowIfBug } from '../../replica/partition/record-errors.ts';
-import { PeriodicTask } from '../../scheduling/periodic-task.ts';
+import { PeriodicTask } from '../../platform/scheduling/periodic-task.ts';
+import { rethrowIfBug } from '../../replication/replica/partition/record-errors.ts';
 import type { ListingDeps } from '../listings/key-search.ts';
 import { bytesOutside } from './bucket-usage.ts';
 

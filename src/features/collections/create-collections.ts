@@ -1,6 +1,6 @@
-import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
 import { HedgeDelay, READS, WRITES } from '../../core/hedging/hedge-delay.ts';
-import type { Pacer } from '../../scheduling/pacer.ts';
+import type { Pacer } from '../../platform/scheduling/pacer.ts';
+import type { CoordinatorDeps } from '../../replication/coordinator/coordinator-deps.ts';
 import type { AcceptorCalls } from '../linearizable/proposer/acceptor-calls.ts';
 import type { ProposerDeps } from '../linearizable/requests/proposers.ts';
 import { collectionValues } from './linearizable-adapter.ts';

@@ -12,19 +12,19 @@
  *    claims no write that a feed with another prefix would have to send.
  */
 
-import { StoreError } from '../../contracts/errors.ts';
-import { sleep } from '../../contracts/ports.ts';
-import type { ListedEntry } from '../../coordinator/api.ts';
-import { requireView } from '../../coordinator/coordinator-deps.ts';
-import { requireClientView } from '../../coordinator/outdated-view.ts';
-import type { OwnerQueries } from '../../coordinator/queries/owner-queries.ts';
 import { addDots, type DotSet, EMPTY_DOTS, equalDotSets } from '../../core/causality/dot-set.ts';
 import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
 import { keyOf, type Partition, partition as partitionAt } from '../../core/ids.ts';
 import { keyRange } from '../../core/key-range.ts';
 import { acceptedIn } from '../../core/reduction/linearizable.ts';
 import { sharedPartitionKey } from '../../core/ring/partition-key.ts';
-import type { MembershipView } from '../../membership/membership-view.ts';
+import { StoreError } from '../../platform/contracts/errors.ts';
+import { sleep } from '../../platform/contracts/ports.ts';
+import type { ListedEntry } from '../../replication/coordinator/api.ts';
+import { requireView } from '../../replication/coordinator/coordinator-deps.ts';
+import { requireClientView } from '../../replication/coordinator/outdated-view.ts';
+import type { OwnerQueries } from '../../replication/coordinator/queries/owner-queries.ts';
+import type { MembershipView } from '../../replication/membership/membership-view.ts';
 import { withoutHeads } from '../collections/pages/whole-value.ts';
 import { type LinearizableDeps, readLinearizable } from '../linearizable/requests/requests.ts';
 import { partitionsOf } from '../listings/key-search.ts';

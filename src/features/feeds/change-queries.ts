@@ -1,12 +1,12 @@
-import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
-import type { OwnerQueries } from '../../coordinator/queries/owner-queries.ts';
-import type { PartitionQuery } from '../../coordinator/queries/query-machine.ts';
 import { ByteWriter } from '../../core/bytes.ts';
 import { type DotSet, EMPTY_DOTS, union } from '../../core/causality/dot-set.ts';
 import type { NodeId, ObjectKey, Partition } from '../../core/ids.ts';
 import { ASCENDING } from '../../core/key-order.ts';
 import type { KeyRange } from '../../core/key-range.ts';
-import type { MembershipView } from '../../membership/membership-view.ts';
+import type { CoordinatorDeps } from '../../replication/coordinator/coordinator-deps.ts';
+import type { OwnerQueries } from '../../replication/coordinator/queries/owner-queries.ts';
+import type { PartitionQuery } from '../../replication/coordinator/queries/query-machine.ts';
+import type { MembershipView } from '../../replication/membership/membership-view.ts';
 import { LIST_CHANGES, type PartitionChanges, type PartitionPosition } from '../listings/changed-keys.ts';
 import { partitionsOf } from '../listings/key-search.ts';
 import type { Listed, ListedKey, ListRequest, OwnedPage } from '../listings/list-request.ts';

@@ -1,7 +1,7 @@
-import type { Clock } from '../../contracts/ports.ts';
 import { bucketOf, type NodeId, type ObjectKey } from '../../core/ids.ts';
 import { partitionKeyOf } from '../../core/ring/partition-key.ts';
-import { defineMethod } from '../../rpc/method.ts';
+import type { Clock } from '../../platform/contracts/ports.ts';
+import { defineMethod } from '../../platform/rpc/method.ts';
 
 /** Subscribes for a while to the notice that a bucket, partition key or key has changed. */
 export const WATCH_CHANGES = defineMethod('watch', 34);

@@ -1,6 +1,6 @@
-import type { OwnerQueries } from '../../coordinator/queries/owner-queries.ts';
 import { ByteWriter } from '../../core/bytes.ts';
 import type { ObjectKey } from '../../core/ids.ts';
+import type { OwnerQueries } from '../../replication/coordinator/queries/owner-queries.ts';
 import type { LinearizableDeps } from '../linearizable/requests/requests.ts';
 import { ChangeFeeds } from './change-feed.ts';
 import { ChangeSignal, ChangeWatch, HAS_CHANGED, WATCH_CHANGES } from './change-signal.ts';

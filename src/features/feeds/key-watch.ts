@@ -1,7 +1,7 @@
-import type { Timer } from '../../contracts/ports.ts';
-import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
 import { ByteWriter } from '../../core/bytes.ts';
 import { type ObjectKey, objectKey } from '../../core/ids.ts';
+import type { Timer } from '../../platform/contracts/ports.ts';
+import type { CoordinatorDeps } from '../../replication/coordinator/coordinator-deps.ts';
 import { type ChangeSignal, WATCH_CHANGES, WATCH_MS } from './change-signal.ts';
 
 /** The watch is renewed before owners forget it. */

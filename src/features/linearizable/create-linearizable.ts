@@ -1,7 +1,7 @@
-import type { Logger } from '../../contracts/ports.ts';
-import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
 import type { Partition } from '../../core/ids.ts';
-import { CallBatcher } from '../../rpc/call-batcher.ts';
+import type { Logger } from '../../platform/contracts/ports.ts';
+import { CallBatcher } from '../../platform/rpc/call-batcher.ts';
+import type { CoordinatorDeps } from '../../replication/coordinator/coordinator-deps.ts';
 import { Acceptors } from './acceptor/acceptors.ts';
 import { KeyHistories } from './acceptor/key-histories.ts';
 import { servePaxos } from './acceptor/paxos-messages.ts';

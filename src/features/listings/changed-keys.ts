@@ -1,6 +1,3 @@
-import { StoreError } from '../../contracts/errors.ts';
-import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
-import type { OwnerMethod } from '../../coordinator/queries/owner-queries.ts';
 import type { ByteReader, ByteWriter } from '../../core/bytes.ts';
 import { readList } from '../../core/bytes.ts';
 import { type Container, EMPTY_CONTAINER, readContainer, writeContainer } from '../../core/causality/container.ts';
@@ -31,9 +28,12 @@ import {
 import { invariant } from '../../core/invariant.ts';
 import type { KeyRange } from '../../core/key-range.ts';
 import { hasAllHeads } from '../../core/reduction/outline.ts';
-import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';
-import { decodeStored } from '../../replica/partition/record-errors.ts';
-import { defineMethod } from '../../rpc/method.ts';
+import { StoreError } from '../../platform/contracts/errors.ts';
+import { defineMethod } from '../../platform/rpc/method.ts';
+import type { CoordinatorDeps } from '../../replication/coordinator/coordinator-deps.ts';
+import type { OwnerMethod } from '../../replication/coordinator/queries/owner-queries.ts';
+import type { PartitionReplica } from '../../replication/replica/partition/partition-replica.ts';
+import { decodeStored } from '../../replication/replica/partition/record-errors.ts';
 import { canList, readableClock, unlessDamaged } from './key-source.ts';
 import type { ListedKey } from './list-request.ts';
 import { fillForClient } from './listed-context.ts';

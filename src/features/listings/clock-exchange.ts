@@ -1,10 +1,10 @@
-import { tryStore } from '../../contracts/errors.ts';
-import { type CoordinatorDeps, requireView } from '../../coordinator/coordinator-deps.ts';
-import type { OwnerQueries } from '../../coordinator/queries/owner-queries.ts';
-import type { PartitionQuery } from '../../coordinator/queries/query-machine.ts';
 import { type DotSet, EMPTY_DOTS, isSubset } from '../../core/causality/dot-set.ts';
 import type { Epoch, NodeId, Partition } from '../../core/ids.ts';
 import { ALL_KEYS } from '../../core/key-range.ts';
+import { tryStore } from '../../platform/contracts/errors.ts';
+import { type CoordinatorDeps, requireView } from '../../replication/coordinator/coordinator-deps.ts';
+import type { OwnerQueries } from '../../replication/coordinator/queries/owner-queries.ts';
+import type { PartitionQuery } from '../../replication/coordinator/queries/query-machine.ts';
 import { type ChangesRequest, LIST_CHANGES } from './changed-keys.ts';
 import { readableClock } from './key-source.ts';
 import type { OwnedPage } from './list-request.ts';

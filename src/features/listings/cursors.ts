@@ -4,10 +4,10 @@
  * foreign cursor would silently skip keys or changes.
  */
 
-import { StoreError } from '../../contracts/errors.ts';
 import { TOKEN_MAC_BYTES, type TokenMac } from '../../core/contexts/context-token.ts';
 import { decodedObjectKey, type ObjectKey, objectKey } from '../../core/ids.ts';
 import type { KeyOrder } from '../../core/key-order.ts';
+import { StoreError } from '../../platform/contracts/errors.ts';
 
 /** `body` starts with the kind. */
 export function seal(bucket: string, body: Uint8Array, macOf: TokenMac): string {

@@ -1,14 +1,14 @@
 /** What the two ways to find an owner's keys have in common: the scan of a partition, and the index of a bucket. */
 
-import { StoreError } from '../../contracts/errors.ts';
-import type { StoredObject } from '../../contracts/ports.ts';
-import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
 import { type Container, versionBytes } from '../../core/causality/container.ts';
 import type { DotSet } from '../../core/causality/dot-set.ts';
 import type { Epoch, ObjectKey, Partition } from '../../core/ids.ts';
 import { hasAllHeads } from '../../core/reduction/outline.ts';
-import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';
-import { decodeStored } from '../../replica/partition/record-errors.ts';
+import { StoreError } from '../../platform/contracts/errors.ts';
+import type { StoredObject } from '../../platform/contracts/ports.ts';
+import type { CoordinatorDeps } from '../../replication/coordinator/coordinator-deps.ts';
+import type { PartitionReplica } from '../../replication/replica/partition/partition-replica.ts';
+import { decodeStored } from '../../replication/replica/partition/record-errors.ts';
 import type { Listed } from './list-request.ts';
 import { fillForClient } from './listed-context.ts';
 

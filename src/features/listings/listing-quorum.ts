@@ -1,8 +1,8 @@
-import type { PartitionQuery } from '../../coordinator/queries/query-machine.ts';
-import type { RequestPlan } from '../../coordinator/routing/request-plan.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { QuorumLevel, QuorumRequirement } from '../../core/quorum/quorum-spec.ts';
+import type { PartitionQuery } from '../../replication/coordinator/queries/query-machine.ts';
+import type { RequestPlan } from '../../replication/coordinator/routing/request-plan.ts';
 import type { Group, OfGroup } from './partition-groups.ts';
 
 /** How many owners of each partition a listing asks. */

@@ -1,8 +1,5 @@
 /** An owner's part of a listing. */
 
-import { StoreError } from '../../contracts/errors.ts';
-import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
-import type { OwnerMethod, OwnerQueries } from '../../coordinator/queries/owner-queries.ts';
 import { type Container, versionBytes } from '../../core/causality/container.ts';
 import { runCount } from '../../core/causality/dot-set.ts';
 import type { NodeId, ObjectKey, Partition } from '../../core/ids.ts';
@@ -12,8 +9,11 @@ import { sum } from '../../core/lists.ts';
 import { totalsOfHead } from '../../core/pages/head.ts';
 import { hasCrdtEntries } from '../../core/versions/encoded-version.ts';
 import { pagedHeadIn } from '../../core/versions/version.ts';
-import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';
-import { defineMethod } from '../../rpc/method.ts';
+import { StoreError } from '../../platform/contracts/errors.ts';
+import { defineMethod } from '../../platform/rpc/method.ts';
+import type { CoordinatorDeps } from '../../replication/coordinator/coordinator-deps.ts';
+import type { OwnerMethod, OwnerQueries } from '../../replication/coordinator/queries/owner-queries.ts';
+import type { PartitionReplica } from '../../replication/replica/partition/partition-replica.ts';
 import type { BucketIndex } from './index/bucket-index.ts';
 import { IndexScan } from './index/index-scan.ts';
 import type { KeyIndexes } from './index/key-indexes.ts';

@@ -1,10 +1,10 @@
 /** Partitions with the same owners are one group. A listing plans and counts by group. */
 
-import type { OnSplit } from '../../coordinator/queries/query-machine.ts';
 import { type Partition, partition } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
 import { groupedBy, sum } from '../../core/lists.ts';
-import type { MembershipView } from '../../membership/membership-view.ts';
+import type { OnSplit } from '../../replication/coordinator/queries/query-machine.ts';
+import type { MembershipView } from '../../replication/membership/membership-view.ts';
 
 export type Group = readonly Partition[];
 

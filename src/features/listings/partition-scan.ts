@@ -1,9 +1,9 @@
-import type { StoredObject } from '../../contracts/ports.ts';
-import type { CoordinatorDeps } from '../../coordinator/coordinator-deps.ts';
 import { bucketOf, type ObjectKey, objectKey, type Partition } from '../../core/ids.ts';
 import { isPageKey, PAGES_BUCKET } from '../../core/pages/page-keys.ts';
-import type { DamagedKeys } from '../../replica/partition/damaged-records.ts';
-import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';
+import type { StoredObject } from '../../platform/contracts/ports.ts';
+import type { CoordinatorDeps } from '../../replication/coordinator/coordinator-deps.ts';
+import type { DamagedKeys } from '../../replication/replica/partition/damaged-records.ts';
+import type { PartitionReplica } from '../../replication/replica/partition/partition-replica.ts';
 import {
   canList,
   type KeySource,

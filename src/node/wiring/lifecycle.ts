@@ -1,7 +1,7 @@
-import { FatalError } from '../../contracts/errors.ts';
-import { type Clock, sleep } from '../../contracts/ports.ts';
-import type { Membership } from '../../membership/membership.ts';
-import type { Calls } from '../../rpc/calls.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
+import { type Clock, sleep } from '../../platform/contracts/ports.ts';
+import type { Calls } from '../../platform/rpc/calls.ts';
+import type { Membership } from '../../replication/membership/membership.ts';
 import type { CoordinatorLayer } from './coordinator-layer.ts';
 import type { Features } from './features.ts';
 import type { NodeBase } from './membership-layer.ts';

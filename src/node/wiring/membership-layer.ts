@@ -1,9 +1,9 @@
-import type { ClusterConfig } from '../../config/cluster-config.ts';
 import type { NodeId } from '../../core/ids.ts';
-import { Membership } from '../../membership/membership.ts';
-import { LATEST_FORMAT_FROM, PROTOCOL_VERSION } from '../../rpc/protocol.ts';
-import { Pacer } from '../../scheduling/pacer.ts';
-import { TickBudget } from '../../scheduling/tick-budget.ts';
+import type { ClusterConfig } from '../../platform/config/cluster-config.ts';
+import { LATEST_FORMAT_FROM, PROTOCOL_VERSION } from '../../platform/rpc/protocol.ts';
+import { Pacer } from '../../platform/scheduling/pacer.ts';
+import { TickBudget } from '../../platform/scheduling/tick-budget.ts';
+import { Membership } from '../../replication/membership/membership.ts';
 import type { NodePorts } from './node-ports.ts';
 
 /** What every layer is built from. `common` has the dependencies that most components share. */

@@ -1,10 +1,18 @@
-import type { Clock, Logger, PeerSecurity, ProcessPort, Random, Store, Transport } from '../../contracts/ports.ts';
 import type { TokenMac } from '../../core/contexts/context-token.ts';
 import type { IndexLimits } from '../../features/listings/index/key-indexes.ts';
-import type { MetadataLogLimits } from '../../membership/raft-group/raft-storage.ts';
-import type { SyncLimits } from '../../repair/anti-entropy/messages/sent-keys.ts';
-import type { Pacer } from '../../scheduling/pacer.ts';
-import type { TickBudget } from '../../scheduling/tick-budget.ts';
+import type {
+  Clock,
+  Logger,
+  PeerSecurity,
+  ProcessPort,
+  Random,
+  Store,
+  Transport,
+} from '../../platform/contracts/ports.ts';
+import type { Pacer } from '../../platform/scheduling/pacer.ts';
+import type { TickBudget } from '../../platform/scheduling/tick-budget.ts';
+import type { MetadataLogLimits } from '../../replication/membership/raft-group/raft-storage.ts';
+import type { SyncLimits } from '../../replication/repair/anti-entropy/messages/sent-keys.ts';
 
 /** The ports of a node: its only dependencies on the outside world. */
 export interface NodePorts {

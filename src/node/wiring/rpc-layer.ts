@@ -1,5 +1,5 @@
 import { epoch, type NodeId } from '../../core/ids.ts';
-import { Calls, type MessageClock } from '../../rpc/calls.ts';
+import { Calls, type MessageClock } from '../../platform/rpc/calls.ts';
 import type { NodeBase } from './membership-layer.ts';
 
 const NO_EPOCH = epoch(0);

@@ -1,9 +1,9 @@
-import { StoreError } from '../../contracts/errors.ts';
-import type { LostKeys, ReadAhead } from '../../contracts/ports.ts';
 import { bufferOf } from '../../core/bytes.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
 import { type Fingerprint, fingerprintOf } from '../../core/key-fingerprint.ts';
 import { ASCENDING } from '../../core/key-order.ts';
+import { StoreError } from '../../platform/contracts/errors.ts';
+import type { LostKeys, ReadAhead } from '../../platform/contracts/ports.ts';
 import type { Side } from '../devices.ts';
 import type { Prefetcher } from '../prefetcher.ts';
 import {

@@ -6,11 +6,11 @@
  * the rebuild can wait for disk space. Otherwise it misleads the searches of the B+tree, which then miss other records.
  */
 
-import { FatalError, messageOf, StoreError, tryStore } from '../../contracts/errors.ts';
-import { sleep } from '../../contracts/ports.ts';
 import { backoffMs } from '../../core/backoff.ts';
 import { DESCENDING } from '../../core/key-order.ts';
 import { PartitionMap } from '../../core/partition-map.ts';
+import { FatalError, messageOf, StoreError, tryStore } from '../../platform/contracts/errors.ts';
+import { sleep } from '../../platform/contracts/ports.ts';
 import type { StateEntry } from '../devices.ts';
 import type { Prefetcher } from '../prefetcher.ts';
 import { TABLE_KEY_BYTES_MAX } from '../state/lmdb-file.ts';

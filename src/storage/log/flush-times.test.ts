@@ -4,7 +4,7 @@ import { clockOf } from '../../../test/support/faulty-ports.ts';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { MemoryLogDevice, MemoryStateTable } from '../../../test/support/memory-devices.ts';
 import { bytes, key, openTestStore, p1, text, turn } from '../../../test/support/storage.ts';
-import { sleep } from '../../contracts/ports.ts';
+import { sleep } from '../../platform/contracts/ports.ts';
 import { FlushTimes } from './flush-times.ts';
 
 let clock: ManualClock;

@@ -1,5 +1,5 @@
-import type { Clock } from '../../contracts/ports.ts';
-import { PauseMeter } from '../../scheduling/pause-meter.ts';
+import type { Clock } from '../../platform/contracts/ports.ts';
+import { PauseMeter } from '../../platform/scheduling/pause-meter.ts';
 
 const STALLED_AFTER_MS = 1000;
 /** A flush that takes this long is slow. A healthy disk needs about 5 ms. */

@@ -17,12 +17,12 @@
  * durable.
  */
 
-import type { MetaChange, Sequence } from '../../contracts/ports.ts';
 import { ByteReader, ByteWriter, bufferOf, DecodeError } from '../../core/bytes.ts';
 import { type Dot, readDot, writeDot } from '../../core/causality/dot.ts';
 import { type DotSet, readDotSet, writeDotSet } from '../../core/causality/dot-set.ts';
 import { decodedObjectKey, type ObjectKey, type Partition, partition as partitionOf } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
+import type { MetaChange, Sequence } from '../../platform/contracts/ports.ts';
 import type { Checksum32 } from '../devices.ts';
 import type { Splice } from '../splices.ts';
 

@@ -1,4 +1,4 @@
-import { type Sequence, sleep } from '../../contracts/ports.ts';
+import { type Sequence, sleep } from '../../platform/contracts/ports.ts';
 import type { LogDevice, LogSegment } from '../devices.ts';
 import { isNoSpace, NO_SPACE_MS } from '../disk.ts';
 import type { LogSpace, SpaceMonitor } from '../space-monitor.ts';

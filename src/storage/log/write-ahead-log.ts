@@ -1,4 +1,4 @@
-import type { Durability, Sequence, Timer } from '../../contracts/ports.ts';
+import type { Durability, Sequence, Timer } from '../../platform/contracts/ports.ts';
 import type { LogSpace } from '../space-monitor.ts';
 import type { StoreSettings } from '../store-options.ts';
 import { FlushTimes } from './flush-times.ts';

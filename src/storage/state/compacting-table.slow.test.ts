@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type FileStep, MemoryStateFiles } from '../../../test/support/memory-state-files.ts';
 import { bytes, HeldOperations, text, turn } from '../../../test/support/storage.ts';
-import { FatalError } from '../../contracts/errors.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
 import type { StateTable, StateWrite } from '../devices.ts';
 import { CompactingTable, type CompactionPace } from './compacting-table.ts';
 import { EVERYTHING } from './state-format.ts';

@@ -1,4 +1,4 @@
-import { FatalError } from '../../contracts/errors.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
 import type {
   CountedTable,
   RebuildableTable,

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { MemoryStateFiles } from '../../../test/support/memory-state-files.ts';
 import { TestLogger, turn } from '../../../test/support/storage.ts';
-import { Pacer } from '../../scheduling/pacer.ts';
+import { Pacer } from '../../platform/scheduling/pacer.ts';
 import { CompactingTable } from './compacting-table.ts';
 import { Compactor } from './compactor.ts';
 

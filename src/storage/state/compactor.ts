@@ -1,7 +1,7 @@
-import { FatalError, messageOf } from '../../contracts/errors.ts';
-import type { Clock, Compaction, Logger } from '../../contracts/ports.ts';
 import { backoffMs } from '../../core/backoff.ts';
-import type { Pacer } from '../../scheduling/pacer.ts';
+import { FatalError, messageOf } from '../../platform/contracts/errors.ts';
+import type { Clock, Compaction, Logger } from '../../platform/contracts/ports.ts';
+import type { Pacer } from '../../platform/scheduling/pacer.ts';
 import type { CompactingTable, CompactionPace } from './compacting-table.ts';
 
 export interface CompactorDeps {

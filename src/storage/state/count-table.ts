@@ -1,7 +1,7 @@
-import { tryStore } from '../../contracts/errors.ts';
 import { ByteReader, ByteWriter } from '../../core/bytes.ts';
 import { type Partition, partition as partitionOf } from '../../core/ids.ts';
 import { type Counts, NO_COUNTS, sameCounts } from '../../core/reduction/weight.ts';
+import { tryStore } from '../../platform/contracts/errors.ts';
 import type { StateWrite } from '../devices.ts';
 import { bucketRowBounds, bucketRowKey, bucketRowName, type CheckedTable, STALE_COUNTS_KEY } from './state-format.ts';
 

@@ -7,7 +7,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { checkpointed, key, NO_COMMIT_TIMEOUT, p1, TestLogger, turn } from '../../../test/support/storage.ts';
 import { ASCENDING, DESCENDING } from '../../core/key-order.ts';
-import { loadHashes } from '../../system/hash.ts';
+import { loadHashes } from '../../platform/system/hash.ts';
 import { openStoreFolder } from '../store-folder.ts';
 import { LmdbStateTable } from './lmdb-state-table.ts';
 import { EVERYTHING } from './state-format.ts';
@@ -41,8 +41,8 @@ function run(program: string, ...args: string[]) {
 const STARTS = `
   import { TestLogger } from './test/support/storage.ts';
   import { openStoreFolder } from './src/storage/store-folder.ts';
-  import { loadHashes } from './src/system/hash.ts';
-  import { systemClock as clock } from './src/system/system-clock.ts';
+  import { loadHashes } from './src/platform/system/hash.ts';
+  import { systemClock as clock } from './src/platform/system/system-clock.ts';
   const options = { clock, ...(await loadHashes()), logger: new TestLogger(), failed() {}, segmentBytes: 1 << 20 };
   for (const folder of process.argv.slice(1)) {
     const store = await openStoreFolder({ folder, ...options });

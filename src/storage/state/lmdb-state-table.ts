@@ -1,7 +1,7 @@
 import { type FileHandle, mkdir, open as openFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { open, type RootDatabase } from 'lmdb';
-import { StoreError } from '../../contracts/errors.ts';
+import { StoreError } from '../../platform/contracts/errors.ts';
 import type { CountedTable, Side, StateEntry, StateSpace, StateWrite } from '../devices.ts';
 import {
   type CopyOnWrite,

@@ -1,7 +1,7 @@
-import { StoreError } from '../../contracts/errors.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
 import type { KeyOrder } from '../../core/key-order.ts';
 import { outlineOf } from '../../core/reduction/outline.ts';
+import { StoreError } from '../../platform/contracts/errors.ts';
 import type { StateWrite } from '../devices.ts';
 import type { KeyedEntry } from '../memtable.ts';
 import {

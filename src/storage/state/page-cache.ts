@@ -3,7 +3,7 @@
 import { open } from 'node:fs/promises';
 import { freemem } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Logger } from '../../contracts/ports.ts';
+import type { Logger } from '../../platform/contracts/ports.ts';
 import type { PageCache } from '../devices.ts';
 import { readAhead } from './pages/read-ahead.ts';
 import type { StateFiles } from './state-files.ts';

@@ -16,7 +16,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { checkpointed, key, NO_COMMIT_TIMEOUT, p1, TestLogger, turn } from '../../../test/support/storage.ts';
-import { loadHashes } from '../../system/hash.ts';
+import { loadHashes } from '../../platform/system/hash.ts';
 import type { StorageEngine } from '../engine.ts';
 import { openStoreFolder } from '../store-folder.ts';
 

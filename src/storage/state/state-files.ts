@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { type FileHandle, lstat, open, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { FatalError, messageOf } from '../../contracts/errors.ts';
+import { FatalError, messageOf } from '../../platform/contracts/errors.ts';
 import type { StateCopy } from '../devices.ts';
 import { syncFolder } from '../disk.ts';
 import { type ColdReads, LmdbStateTable, STATE_FILE } from './lmdb-state-table.ts';

@@ -14,7 +14,7 @@
 import { existsSync } from 'node:fs';
 import { lstat, mkdir, readFile, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { FatalError } from '../../contracts/errors.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
 import type { StateTable } from '../devices.ts';
 import { isNoSpace, makeFolder, namesIn, syncFolder } from '../disk.ts';
 import { isLockFile, lockFolder } from '../folder-lock.ts';

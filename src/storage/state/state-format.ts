@@ -19,14 +19,14 @@
  * all other objects. A checksum follows each value, see `CheckedTable`.
  */
 
-import { FatalError, StoreError } from '../../contracts/errors.ts';
-import type { Sequence } from '../../contracts/ports.ts';
 import { ByteReader, ByteWriter, bufferOf, utf8Length, writeUtf8 } from '../../core/bytes.ts';
 import { type DotSet, readDotSet, writeDotSet } from '../../core/causality/dot-set.ts';
 import { decodedObjectKey, type ObjectKey, type Partition, partition as partitionOf } from '../../core/ids.ts';
 import { type Fingerprint, fingerprintAt } from '../../core/key-fingerprint.ts';
 import { ASCENDING, type KeyOrder } from '../../core/key-order.ts';
 import { memoized } from '../../core/memoized.ts';
+import { FatalError, StoreError } from '../../platform/contracts/errors.ts';
+import type { Sequence } from '../../platform/contracts/ports.ts';
 import {
   BOTH_SIDES,
   type Checksum32,

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import type { BucketsView } from '../../admin/api.ts';
-import type { Accuracy, BucketUsage } from '../../coordinator/api.ts';
 import type { BucketProperties } from '../../core/cluster/bucket-properties.ts';
+import type { Accuracy, BucketUsage } from '../../replication/coordinator/api.ts';
 import { bytes, count, percent, propertyWords } from '../format.ts';
 import { useOneStop } from '../one-stop.ts';
 import { hrefTo, route } from '../route.ts';

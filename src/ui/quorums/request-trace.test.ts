@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { WriteExplanation } from '../../coordinator/explanation.ts';
 import { epoch, nodeId } from '../../core/ids.ts';
+import type { WriteExplanation } from '../../replication/coordinator/explanation.ts';
 import { traceOf } from './request-trace.ts';
 
 const [a, b] = [nodeId('a'), nodeId('b')];

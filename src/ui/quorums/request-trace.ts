@@ -1,5 +1,6 @@
 /** The lanes and the texts of a request's timeline. */
 
+import { formatList } from '../../core/lists.ts';
 import type {
   AskedCoordinator,
   AskedForSummary,
@@ -7,8 +8,7 @@ import type {
   ReadExplanation,
   WriteExplanation,
   WrittenReplica,
-} from '../../coordinator/explanation.ts';
-import { formatList } from '../../core/lists.ts';
+} from '../../replication/coordinator/explanation.ts';
 import { count, ms } from '../format.ts';
 
 interface Span {

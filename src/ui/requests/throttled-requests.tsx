@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import type { ThrottledFlow } from '../../admin/throttled-flows.ts';
-import type { FlowKind } from '../../contracts/flow-kind.ts';
+import type { FlowKind } from '../../platform/contracts/flow-kind.ts';
 import { clock, ms } from '../format.ts';
 import { Section } from '../shared.tsx';
 

@@ -6,13 +6,13 @@ import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, sta
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { loadConfig } from '../../../src/config/load-config.ts';
+import { loadConfig } from '../../../src/platform/config/load-config.ts';
+import { readClusterSecret } from '../../../src/platform/system/cluster-secret.ts';
+import { loadHashes } from '../../../src/platform/system/hash.ts';
+import { systemClock } from '../../../src/platform/system/system-clock.ts';
 import { isLockFile } from '../../../src/storage/folder-lock.ts';
 import { hasLoggedChanges } from '../../../src/storage/log/file-log-device.ts';
 import { openStoreFolder } from '../../../src/storage/store-folder.ts';
-import { readClusterSecret } from '../../../src/system/cluster-secret.ts';
-import { loadHashes } from '../../../src/system/hash.ts';
-import { systemClock } from '../../../src/system/system-clock.ts';
 import { freePorts } from '../../../src/testing/free-ports.ts';
 import { killedAt, Program } from '../../support/child-process.ts';
 import { quorate } from '../../support/command-line.ts';

@@ -6,14 +6,14 @@
  * argument `compact` it compacts the state file while it writes, and ends after that.
  */
 import { writeSync } from 'node:fs';
-import { type Sequence, type Store, sleep } from '../../../src/contracts/ports.ts';
 import { type Actor, actorOf } from '../../../src/core/causality/dot.ts';
 import { lastCounter, runCount } from '../../../src/core/causality/dot-set.ts';
 import { logIndex, memberNumber, type ObjectKey, objectKey, type Partition, partition } from '../../../src/core/ids.ts';
 import { invariant } from '../../../src/core/invariant.ts';
+import { type Sequence, type Store, sleep } from '../../../src/platform/contracts/ports.ts';
+import { loadHashes } from '../../../src/platform/system/hash.ts';
+import { systemClock } from '../../../src/platform/system/system-clock.ts';
 import { openStoreFolder } from '../../../src/storage/store-folder.ts';
-import { loadHashes } from '../../../src/system/hash.ts';
-import { systemClock } from '../../../src/system/system-clock.ts';
 
 const PARTITIONS = 4;
 const KEYS = 300;

@@ -10,7 +10,7 @@
 import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual, parseArgs } from 'node:util';
 import { recorded } from '../../../bench/report/long-runs.ts';
-import { newSecret } from '../../../src/system/cluster-secret.ts';
+import { newSecret } from '../../../src/platform/system/cluster-secret.ts';
 import { Dice } from '../../simulator/world/chance.ts';
 import { eventually } from '../../support/eventually.ts';
 import { releasedProgram } from '../../support/releases.ts';

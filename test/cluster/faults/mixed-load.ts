@@ -1,4 +1,4 @@
-import { messageOf } from '../../../src/contracts/errors.ts';
+import { messageOf } from '../../../src/platform/contracts/errors.ts';
 import { QuorateClient } from '../../../src/quorate.ts';
 
 /** The number of kinds of requests. */

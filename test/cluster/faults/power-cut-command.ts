@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { type Outcome, recorded } from '../../../bench/report/long-runs.ts';
-import { messageOf } from '../../../src/contracts/errors.ts';
+import { messageOf } from '../../../src/platform/contracts/errors.ts';
 import { FILE_SYSTEMS, type FileSystem } from './disk-image.ts';
 import { outcomeOf, sum, summary } from './fault-report.ts';
 import { canCreateNamespaces, isInOwnNamespaces, rerunInOwnNamespaces } from './namespaces.ts';

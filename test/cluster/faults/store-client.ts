@@ -1,10 +1,10 @@
 import { Agent } from 'node:http';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { WriteExplanation } from '../../../src/coordinator/explanation.ts';
 import { parseDot } from '../../../src/core/causality/dot.ts';
 import { type DotSet, hasDot } from '../../../src/core/causality/dot-set.ts';
 import { openContext, TOKEN_MAC_BYTES } from '../../../src/core/contexts/context-token.ts';
 import { objectKey } from '../../../src/core/ids.ts';
+import type { WriteExplanation } from '../../../src/replication/coordinator/explanation.ts';
 import type { Dice } from '../../simulator/world/chance.ts';
 import { type Answer, headerOf, jsonOf, type Sent, send } from '../support/http-request.ts';
 import type { RealCluster } from '../support/real-cluster.ts';

@@ -6,8 +6,8 @@
 import { writeSync } from 'node:fs';
 import { runCli } from '../../../src/cli/program.ts';
 import { runNode } from '../../../src/node/run-node.ts';
+import { productVersion } from '../../../src/platform/system/product-version.ts';
 import { Checkpointer } from '../../../src/storage/checkpoint.ts';
-import { productVersion } from '../../../src/system/product-version.ts';
 
 const { run } = Checkpointer.prototype;
 

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { newSecret } from '../../../src/system/cluster-secret.ts';
+import { newSecret } from '../../../src/platform/system/cluster-secret.ts';
 import { quorate } from '../../support/command-line.ts';
 import { eventually } from '../../support/eventually.ts';
 import { jsonOf, send } from '../support/http-request.ts';

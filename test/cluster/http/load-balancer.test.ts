@@ -4,7 +4,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
-import { FEED_HEAD_BYTES_MAX } from '../../../src/http/http-limits.ts';
+import { FEED_HEAD_BYTES_MAX } from '../../../src/server/http/http-limits.ts';
 import { freePorts } from '../../../src/testing/free-ports.ts';
 import { eventually } from '../../support/eventually.ts';
 import { send } from '../support/http-request.ts';

@@ -2,7 +2,7 @@
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { newSecret } from '../../../src/system/cluster-secret.ts';
+import { newSecret } from '../../../src/platform/system/cluster-secret.ts';
 import { startCluster } from '../../../src/testing/start-cluster.ts';
 import { Program } from '../../support/child-process.ts';
 import { eventually } from '../../support/eventually.ts';

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { clusterSecret, newSecret } from '../../../src/system/cluster-secret.ts';
+import { clusterSecret, newSecret } from '../../../src/platform/system/cluster-secret.ts';
 import { jsonOf, type Sent, send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 

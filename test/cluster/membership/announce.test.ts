@@ -8,7 +8,7 @@ import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { ClusterView } from '../../../src/admin/api.ts';
 import { fetchRing } from '../../../src/client/routing/ring-router.ts';
-import { newSecret } from '../../../src/system/cluster-secret.ts';
+import { newSecret } from '../../../src/platform/system/cluster-secret.ts';
 import { TestClient } from '../../support/redis-server.ts';
 import { releasedProgram } from '../../support/releases.ts';
 import { jsonOf, send } from '../support/http-request.ts';

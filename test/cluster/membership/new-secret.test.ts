@@ -6,7 +6,7 @@ import { writeFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { newSecret } from '../../../src/system/cluster-secret.ts';
+import { newSecret } from '../../../src/platform/system/cluster-secret.ts';
 import { quorate } from '../../support/command-line.ts';
 import { eventually } from '../../support/eventually.ts';
 import { RealCluster } from '../support/real-cluster.ts';

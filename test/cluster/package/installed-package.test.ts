@@ -163,13 +163,13 @@ function typeCheck(module: string, ...args: readonly string[]) {
 /** The client itself, pure modules, and what it needs to encode batches and to place keys. */
 const CLIENT = [
   '/src/quorate.js',
-  '/src/contracts/errors.js',
+  '/src/platform/contracts/errors.js',
   '/src/client/',
   '/src/core/',
-  '/src/encoding/',
+  '/src/platform/encoding/',
   '/src/admin/quorums-view.js',
-  '/src/system/system-clock.js',
-  '/src/system/hash.js',
+  '/src/platform/system/system-clock.js',
+  '/src/platform/system/hash.js',
   '/node_modules/msgpackr/',
   '/node_modules/xxhash-wasm/',
 ];
@@ -200,8 +200,8 @@ it("has types with which the README's program and the manual's tests compile as 
 });
 
 it.each([
-  ['lua-redis-wasm/LICENSE', 'redis/scripts/lua/vendor/LICENSE'],
-  ['lua-redis-wasm/THIRD_PARTY_NOTICES.md', 'redis/scripts/lua/vendor/THIRD_PARTY_NOTICES.md'],
+  ['lua-redis-wasm/LICENSE', 'server/redis/scripts/lua/vendor/LICENSE'],
+  ['lua-redis-wasm/THIRD_PARTY_NOTICES.md', 'server/redis/scripts/lua/vendor/THIRD_PARTY_NOTICES.md'],
   ['diff/LICENSE', 'ui/page.js'],
   ['preact/LICENSE', 'ui/page.js'],
   ['uplot/LICENSE', 'ui/page.js'],

@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { certificateAuthority } from '../../../src/system/certificate-authority.ts';
-import { newSecret } from '../../../src/system/cluster-secret.ts';
+import { certificateAuthority } from '../../../src/platform/system/certificate-authority.ts';
+import { newSecret } from '../../../src/platform/system/cluster-secret.ts';
 import { freePorts } from '../../../src/testing/free-ports.ts';
 import { Program } from '../../support/child-process.ts';
 

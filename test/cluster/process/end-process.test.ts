@@ -16,7 +16,7 @@ afterEach(() => rmSync(folder, { recursive: true }));
 /** The exit code and signal of a process that ends itself after running `before`. */
 async function ending(before: string): Promise<unknown> {
   const script = `
-    const { endProcess, isThreadBusy } = await import('./dist/src/system/end-process.js');
+    const { endProcess, isThreadBusy } = await import('./dist/src/platform/system/end-process.js');
     ${before}
     endProcess(7);`;
   const child = spawn(process.execPath, ['--input-type=module', '-e', script], { cwd: ROOT, stdio: 'ignore' });

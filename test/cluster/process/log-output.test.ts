@@ -13,8 +13,8 @@ const LINES = 50_000;
  * Logs more than fits into a pipe and the buffer, prints the number of lost lines to stdout, and exits when told to.
  */
 const SCRIPT = `
-  const { LogOutput } = await import('./dist/src/system/log-output.js');
-  const { endProcess } = await import('./dist/src/system/end-process.js');
+  const { LogOutput } = await import('./dist/src/platform/system/log-output.js');
+  const { endProcess } = await import('./dist/src/platform/system/end-process.js');
   const output = new LogOutput();
   for (let i = 0; i < ${LINES}; i++) output.write(String(i).padStart(199, '.') + '\\n');
   process.stdout.on('error', () => {});

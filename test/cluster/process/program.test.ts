@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
-import { loadConfig } from '../../../src/config/load-config.ts';
+import { loadConfig } from '../../../src/platform/config/load-config.ts';
 import { type CannedAnswer, CannedServer, closedAddress, FACTS, problem } from '../../support/canned-server.ts';
 import { Program } from '../../support/child-process.ts';
 import { quorate } from '../../support/command-line.ts';

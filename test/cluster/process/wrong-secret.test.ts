@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { newSecret } from '../../../src/system/cluster-secret.ts';
+import { newSecret } from '../../../src/platform/system/cluster-secret.ts';
 import { freePorts } from '../../../src/testing/free-ports.ts';
 import { Program } from '../../support/child-process.ts';
 

@@ -1,7 +1,7 @@
 import { objectKey } from '../../../src/core/ids.ts';
 import { withPageKeys } from '../../../src/core/pages/page-keys.ts';
 import { partitioner } from '../../../src/core/ring/partitioner.ts';
-import { loadHashes } from '../../../src/system/hash.ts';
+import { loadHashes } from '../../../src/platform/system/hash.ts';
 
 /** One key of the bucket in each partition. */
 export async function keyOfEachPartition(bucket: string, partitions = 256): Promise<readonly string[]> {

@@ -1,7 +1,7 @@
 import { appendFileSync, cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { clusterSecret } from '../../../src/system/cluster-secret.ts';
+import { clusterSecret } from '../../../src/platform/system/cluster-secret.ts';
 import { freePorts } from '../../../src/testing/free-ports.ts';
 import { type Finished, Program } from '../../support/child-process.ts';
 import { eventually } from '../../support/eventually.ts';

@@ -1,7 +1,7 @@
 /** Nodes of the previous release and of this one serve together, and none is sent a message that it cannot read. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
-import { clusterSecret, newSecret } from '../../../src/system/cluster-secret.ts';
+import { clusterSecret, newSecret } from '../../../src/platform/system/cluster-secret.ts';
 import { TestClient } from '../../support/redis-server.ts';
 import { releasedProgram } from '../../support/releases.ts';
 import { send } from '../support/http-request.ts';

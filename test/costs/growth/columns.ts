@@ -1,7 +1,7 @@
 /** What can grow beside an operation. */
 import { createHash } from 'node:crypto';
-import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import type { NodeId } from '../../../src/core/ids.ts';
+import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { put, remove } from '../../support/requests.ts';
 import { addToMap, addToSet, incrementOf, type Job, padded, putWithLastContext, VALUE } from './rows.ts';
 import { BUCKET, N1, N2, N3, REPAIR_METHODS, type Scene } from './scene.ts';

@@ -1,7 +1,7 @@
 /** Counts and prints the growth table. `docs/inside/cluster-size.md` explains the method. */
 import { setFlagsFromString } from 'node:v8';
 import { formatTable } from '../../../bench/report/table.ts';
-import { messageOf } from '../../../src/contracts/errors.ts';
+import { messageOf } from '../../../src/platform/contracts/errors.ts';
 import { COLUMNS, type Column } from './columns.ts';
 import { readCommitted, writeCommitted } from './committed-counts.ts';
 import { COUNTS, type Counts, excessDrift, excessGrowth, factorOf, type Growth } from './counts.ts';

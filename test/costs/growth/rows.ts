@@ -1,6 +1,7 @@
 /** The operations of the growth table. They run in this order, in one scene. */
-import type { GetRequest, WriteRequest } from '../../../src/coordinator/api.ts';
+
 import type { Operation } from '../../../src/core/crdt/operation.ts';
+import type { GetRequest, WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { add, increment } from '../../support/crdts.ts';
 import { get, put, remove } from '../../support/requests.ts';
 import { type Counts, countsOf, rounded } from './counts.ts';

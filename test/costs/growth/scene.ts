@@ -1,8 +1,8 @@
 import type { NodeApi } from '../../../src/admin/api.ts';
-import type { WriteRequest, WriteResult } from '../../../src/coordinator/api.ts';
 import { isSubset } from '../../../src/core/causality/dot-set.ts';
 import { type NodeId, nodeId } from '../../../src/core/ids.ts';
 import { invariant } from '../../../src/core/invariant.ts';
+import type { WriteRequest, WriteResult } from '../../../src/replication/coordinator/api.ts';
 import { configOf } from '../../support/in-process-cluster.ts';
 import { METHOD } from '../../support/methods.ts';
 import { MeteredCluster } from '../metered-cluster.ts';

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { HealthView } from '../../../src/admin/health/health.ts';
 import { nodeId } from '../../../src/core/ids.ts';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../../../src/rpc/protocol.ts';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, RELEASE_MIN } from '../../../src/platform/rpc/protocol.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { writeFile } from '../../support/newcomers.ts';
 import { errorOf, get, put } from '../../support/requests.ts';

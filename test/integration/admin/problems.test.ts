@@ -1,7 +1,7 @@
 import { beforeEach, expect, it } from 'vitest';
 import type { HealthProblem } from '../../../src/admin/health/health.ts';
 import { nodeId } from '../../../src/core/ids.ts';
-import { NO_INCARNATION } from '../../../src/membership/serving-state.ts';
+import { NO_INCARNATION } from '../../../src/replication/membership/serving-state.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { writeFile } from '../../support/newcomers.ts';
 import { errorOf, put } from '../../support/requests.ts';

@@ -1,7 +1,11 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { BackupReader } from '../../../src/features/backups/backup-reader.ts';
-import { identityRecord, type StoreIdentity, storedIdentity } from '../../../src/membership/joining/data-folder.ts';
-import { loadHashes } from '../../../src/system/hash.ts';
+import { loadHashes } from '../../../src/platform/system/hash.ts';
+import {
+  identityRecord,
+  type StoreIdentity,
+  storedIdentity,
+} from '../../../src/replication/membership/joining/data-folder.ts';
 import { backupOf, restoreFolders, restoreTo, type TakenBackup } from '../../support/backups.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 

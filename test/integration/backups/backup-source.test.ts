@@ -1,5 +1,4 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { StoredObject } from '../../../src/contracts/ports.ts';
 import { encodeContainer } from '../../../src/core/causality/container.ts';
 import { actorOf, type Dot } from '../../../src/core/causality/dot.ts';
 import { type DotSet, lastCounter } from '../../../src/core/causality/dot-set.ts';
@@ -8,8 +7,9 @@ import { BackupReader } from '../../../src/features/backups/backup-reader.ts';
 import { endOf, framesIn } from '../../../src/features/backups/backup-stream.ts';
 import { BackupTable, BackupVerifier } from '../../../src/features/backups/backup-table.ts';
 import { receiveBackup } from '../../../src/features/backups/backup-transfer.ts';
+import type { StoredObject } from '../../../src/platform/contracts/ports.ts';
+import { loadHashes } from '../../../src/platform/system/hash.ts';
 import { EVERYTHING, parseStateKey } from '../../../src/storage/state/state-format.ts';
-import { loadHashes } from '../../../src/system/hash.ts';
 import { atOnce, backupOf } from '../../support/backups.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { MemoryStateTable } from '../../support/memory-devices.ts';

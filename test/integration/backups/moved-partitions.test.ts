@@ -5,7 +5,7 @@ import type { StagedChange } from '../../../src/core/cluster/cluster-state.ts';
 import { isOwnershipStable } from '../../../src/core/cluster/ownership-change.ts';
 import { nodeId, partition } from '../../../src/core/ids.ts';
 import { restoredCluster } from '../../../src/features/backups/restored-cluster.ts';
-import { systemRandom } from '../../../src/system/system-random.ts';
+import { systemRandom } from '../../../src/platform/system/system-random.ts';
 import { backupOf, restoreFolders, restoreTo, type TakenBackup } from '../../support/backups.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { get, put, valuesOf } from '../../support/requests.ts';

@@ -4,7 +4,7 @@ import { objectKey, partition } from '../../../src/core/ids.ts';
 import { BackupReader } from '../../../src/features/backups/backup-reader.ts';
 import { foundBackup, receiveBackup } from '../../../src/features/backups/backup-transfer.ts';
 import { PageAudit } from '../../../src/features/backups/page-audit.ts';
-import { loadHashes } from '../../../src/system/hash.ts';
+import { loadHashes } from '../../../src/platform/system/hash.ts';
 import { messageKind } from '../../simulator/trace.ts';
 import { atOnce, backupOf, restoreFolders, type TakenBackup } from '../../support/backups.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';

@@ -2,14 +2,14 @@
 
 import { pack, unpack } from 'msgpackr';
 import { describe, expect, it } from 'vitest';
-import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import { decodeContainer } from '../../../src/core/causality/container.ts';
 import { ENDED_DELETIONS_MAX } from '../../../src/core/cluster/bucket-deletion.ts';
 import type { BucketProperties } from '../../../src/core/cluster/bucket-properties.ts';
 import { partition } from '../../../src/core/ids.ts';
 import { decodeMetadata, encodeMetadata } from '../../../src/features/backups/backup-stream.ts';
 import { restoredCluster } from '../../../src/features/backups/restored-cluster.ts';
-import { systemRandom } from '../../../src/system/system-random.ts';
+import { systemRandom } from '../../../src/platform/system/system-random.ts';
+import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { backupOf, restoreFolders, restoreTo, type TakenBackup } from '../../support/backups.ts';
 import { connectRedis } from '../../support/cluster-redis.ts';
 import { InProcessCluster, type InProcessOptions } from '../../support/in-process-cluster.ts';

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { partition } from '../../../src/core/ids.ts';
 import { restoredCluster } from '../../../src/features/backups/restored-cluster.ts';
-import { systemRandom } from '../../../src/system/system-random.ts';
+import { systemRandom } from '../../../src/platform/system/system-random.ts';
 import { backupOf, restoreFolders, restoreTo, type TakenBackup } from '../../support/backups.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { writeFile } from '../../support/newcomers.ts';

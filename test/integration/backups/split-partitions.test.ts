@@ -1,12 +1,12 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { GetResult, WriteRequest } from '../../../src/coordinator/api.ts';
 import type { Operation } from '../../../src/core/crdt/operation.ts';
 import { objectKey, partition } from '../../../src/core/ids.ts';
 import { withPageKeys } from '../../../src/core/pages/page-keys.ts';
 import { partitioner } from '../../../src/core/ring/partitioner.ts';
 import { restoredCluster } from '../../../src/features/backups/restored-cluster.ts';
-import { loadHashes } from '../../../src/system/hash.ts';
-import { systemRandom } from '../../../src/system/system-random.ts';
+import { loadHashes } from '../../../src/platform/system/hash.ts';
+import { systemRandom } from '../../../src/platform/system/system-random.ts';
+import type { GetResult, WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { backupOf, restoreFolders, type TakenBackup } from '../../support/backups.ts';
 import { add, increment, remove as removal } from '../../support/crdts.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';

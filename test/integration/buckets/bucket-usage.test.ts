@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest';
-import type { WriteRequest } from '../../../src/coordinator/api.ts';
+import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { STALE_COUNTS_KEY } from '../../../src/storage/state/state-format.ts';
 import { connectRedis } from '../../support/cluster-redis.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';

@@ -1,7 +1,7 @@
 /** The servers of one application start together. Each configures a bucket, and then writes to it. */
 import { beforeAll, expect, it } from 'vitest';
-import { sleep } from '../../../src/contracts/ports.ts';
 import type { BucketProperties } from '../../../src/core/cluster/bucket-properties.ts';
+import { sleep } from '../../../src/platform/contracts/ports.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { errorOf, put } from '../../support/requests.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
-import { StoreError } from '../../../src/contracts/errors.ts';
 import { decodeContainer } from '../../../src/core/causality/container.ts';
 import { keyOf, nodeId, partition } from '../../../src/core/ids.ts';
+import { StoreError } from '../../../src/platform/contracts/errors.ts';
 import { roll } from '../../simulator/world/chance.ts';
 import { connectRedis } from '../../support/cluster-redis.ts';
 import { InProcessCluster, type InProcessOptions } from '../../support/in-process-cluster.ts';

@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { StoreError } from '../../../src/contracts/errors.ts';
-import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import type { BucketProperties } from '../../../src/core/cluster/bucket-properties.ts';
 import { setSteps } from '../../../src/core/crdt/parse-operation.ts';
-import { UNTAKE } from '../../../src/redis/blocking/take.ts';
-import { updateOf } from '../../../src/redis/keys/update.ts';
+import { StoreError } from '../../../src/platform/contracts/errors.ts';
+import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
+import { UNTAKE } from '../../../src/server/redis/blocking/take.ts';
+import { updateOf } from '../../../src/server/redis/keys/update.ts';
 import { connectRedis } from '../../support/cluster-redis.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { errorOf, get, put, remove, valuesOf } from '../../support/requests.ts';

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import type { GetRequest } from '../../../src/coordinator/api.ts';
 import type { StagedChange } from '../../../src/core/cluster/cluster-state.ts';
 import { type NodeId, nodeId } from '../../../src/core/ids.ts';
+import type { GetRequest } from '../../../src/replication/coordinator/api.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';

@@ -1,8 +1,8 @@
 import { beforeAll, describe, expect, it } from 'vitest';
-import type { GetRequest, GetResult, WriteRequest, WriteResult } from '../../../src/coordinator/api.ts';
 import { openContext } from '../../../src/core/contexts/context-token.ts';
 import { objectKey, partition } from '../../../src/core/ids.ts';
-import { tokenMacs } from '../../../src/system/token-mac.ts';
+import { tokenMacs } from '../../../src/platform/system/token-mac.ts';
+import type { GetRequest, GetResult, WriteRequest, WriteResult } from '../../../src/replication/coordinator/api.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { errorOf, get, put, remove, valuesOf } from '../../support/requests.ts';
 

@@ -3,9 +3,9 @@
  */
 
 import { beforeEach, describe, expect, it, vi } from 'vitest';
-import { StoreError } from '../../../src/contracts/errors.ts';
-import type { GetResult, WriteRequest, WriteResult } from '../../../src/coordinator/api.ts';
 import { objectKey } from '../../../src/core/ids.ts';
+import { StoreError } from '../../../src/platform/contracts/errors.ts';
+import type { GetResult, WriteRequest, WriteResult } from '../../../src/replication/coordinator/api.ts';
 import { objectStateKey } from '../../../src/storage/state/state-format.ts';
 import { increment } from '../../support/crdts.ts';
 import { InProcessCluster, type InProcessOptions } from '../../support/in-process-cluster.ts';

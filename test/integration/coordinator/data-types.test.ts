@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from 'vitest';
-import type { GetRequest, WriteRequest } from '../../../src/coordinator/api.ts';
 import type { Step } from '../../../src/core/crdt/operation.ts';
 import type { CrdtType } from '../../../src/core/versions/version.ts';
+import type { GetRequest, WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { add, assign, increment, remove as removal } from '../../support/crdts.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { errorOf, get, put, remove } from '../../support/requests.ts';

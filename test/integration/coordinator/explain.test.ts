@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { GetRequest, WriteRequest } from '../../../src/coordinator/api.ts';
-import type { ReadExplanation, WriteExplanation } from '../../../src/coordinator/explanation.ts';
 import { formatDot } from '../../../src/core/causality/dot.ts';
+import type { GetRequest, WriteRequest } from '../../../src/replication/coordinator/api.ts';
+import type { ReadExplanation, WriteExplanation } from '../../../src/replication/coordinator/explanation.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { WriteRequest, WriteResult } from '../../../src/coordinator/api.ts';
 import { nodeId, objectKey } from '../../../src/core/ids.ts';
+import type { WriteRequest, WriteResult } from '../../../src/replication/coordinator/api.ts';
 import { assign, increment } from '../../support/crdts.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isRaft, requestMethod } from '../../support/messages.ts';

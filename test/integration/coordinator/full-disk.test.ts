@@ -1,6 +1,6 @@
 /** Writes with full disks: those that add data are refused and have no effect, deletes and reads continue. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { WriteRequest, WriteResult } from '../../../src/coordinator/api.ts';
+import type { WriteRequest, WriteResult } from '../../../src/replication/coordinator/api.ts';
 import { connectRedis } from '../../support/cluster-redis.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { errorOf, get, put, remove, valuesOf } from '../../support/requests.ts';

@@ -1,8 +1,8 @@
 /** Requests that return no values do not read large ones. */
 import { beforeAll, describe, expect, it } from 'vitest';
-import type { ListedEntry, ListKeysRequest } from '../../../src/coordinator/api.ts';
 import { nodeId, objectKey } from '../../../src/core/ids.ts';
 import type { FeedStep } from '../../../src/features/feeds/change-feed.ts';
+import type { ListedEntry, ListKeysRequest } from '../../../src/replication/coordinator/api.ts';
 import { objectStateKey } from '../../../src/storage/state/state-format.ts';
 import { add } from '../../support/crdts.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { GetRequest, WriteRequest } from '../../../src/coordinator/api.ts';
 import type { Operation } from '../../../src/core/crdt/operation.ts';
 import { objectKey } from '../../../src/core/ids.ts';
+import type { GetRequest, WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { add, increment } from '../../support/crdts.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isHeartbeat, isRaft } from '../../support/messages.ts';

@@ -1,6 +1,6 @@
 /** Rule fallback-machine-spread: fallbacks on machines that run several nodes. */
 import { describe, expect, it } from 'vitest';
-import type { WriteRequest } from '../../../src/coordinator/api.ts';
+import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { memberOf } from '../../support/newcomers.ts';
 import { errorOf, get, put, remove } from '../../support/requests.ts';

@@ -1,11 +1,11 @@
 /** What an unreachable member retains is counted, counts for no quota, and goes with the outage. */
 import { describe, expect, it } from 'vitest';
-import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import type { BucketProperties } from '../../../src/core/cluster/bucket-properties.ts';
 import { counterSteps, setSteps } from '../../../src/core/crdt/parse-operation.ts';
 import { describeRetention } from '../../../src/core/health/retention-text.ts';
 import { nodeId } from '../../../src/core/ids.ts';
 import { readableSize } from '../../../src/core/text/readable-size.ts';
+import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { errorOf, put, remove } from '../../support/requests.ts';
 

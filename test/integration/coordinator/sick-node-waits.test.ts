@@ -1,9 +1,9 @@
 /** Requests on many keys while one node is sick, in virtual time. The clients use the healthy node n1. */
 
 import { describe, expect, it } from 'vitest';
-import { sleep } from '../../../src/contracts/ports.ts';
-import type { ListKeysRequest } from '../../../src/coordinator/api.ts';
 import type { FeedRequest, FeedStep } from '../../../src/features/feeds/change-feed.ts';
+import { sleep } from '../../../src/platform/contracts/ports.ts';
+import type { ListKeysRequest } from '../../../src/replication/coordinator/api.ts';
 import { connectRedis } from '../../support/cluster-redis.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { get, put } from '../../support/requests.ts';

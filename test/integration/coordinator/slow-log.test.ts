@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { GetRequest, WriteRequest } from '../../../src/coordinator/api.ts';
-import { SlowestRequests, SlowLog } from '../../../src/coordinator/slow-log.ts';
+import type { GetRequest, WriteRequest } from '../../../src/replication/coordinator/api.ts';
+import { SlowestRequests, SlowLog } from '../../../src/replication/coordinator/slow-log.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { requestMethod } from '../../support/messages.ts';

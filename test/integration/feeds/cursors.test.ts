@@ -6,7 +6,7 @@ import { type DotSet, dotSetOf, union } from '../../../src/core/causality/dot-se
 import { ALL_COUNTERS } from '../../../src/core/causality/runs.ts';
 import { type Clocks, readCompressed, writeCompressed } from '../../../src/features/feeds/compressed-clocks.ts';
 import { openFeedCursor, sealFeedCursor } from '../../../src/features/feeds/feed-cursors.ts';
-import { tokenMacs } from '../../../src/system/token-mac.ts';
+import { tokenMacs } from '../../../src/platform/system/token-mac.ts';
 import { actor, floor } from '../../support/causality.ts';
 
 const macOf = tokenMacs('cluster', Buffer.alloc(32, 1));

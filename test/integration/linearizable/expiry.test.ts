@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import { objectKey } from '../../../src/core/ids.ts';
+import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';

@@ -1,8 +1,8 @@
 /** Rule lasting-receipts. No retry here sends its age. */
 import { expect, it } from 'vitest';
-import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import { RECEIPTS_MS } from '../../../src/core/idempotency/receipts.ts';
 import { nodeId } from '../../../src/core/ids.ts';
+import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { InProcessCluster, type InProcessOptions } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';

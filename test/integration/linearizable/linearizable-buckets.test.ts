@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, it } from 'vitest';
-import type { GetRequest, WriteRequest } from '../../../src/coordinator/api.ts';
 import { READS } from '../../../src/core/hedging/hedge-delay.ts';
+import type { GetRequest, WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isReply, requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';

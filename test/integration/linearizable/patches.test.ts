@@ -1,8 +1,8 @@
 import { expect, it, vi } from 'vitest';
-import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import { PatchUpdate } from '../../../src/features/linearizable/paxos/patch-update.ts';
-import { OWN_VERSIONS } from '../../../src/rpc/transport/handshake.ts';
-import { patchDemand } from '../../../src/serving/admission/demand.ts';
+import { OWN_VERSIONS } from '../../../src/platform/rpc/transport/handshake.ts';
+import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
+import { patchDemand } from '../../../src/server/serving/admission/demand.ts';
 import { backupOf, restoreTo } from '../../support/backups.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { redisUpdate } from '../../support/redis-updates.ts';

@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import type { ListKeysRequest, WriteRequest } from '../../../src/coordinator/api.ts';
+import type { ListKeysRequest, WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
-import type { ListKeysRequest, WriteRequest } from '../../../src/coordinator/api.ts';
 import { compareKeys, partition } from '../../../src/core/ids.ts';
 import { INDEX_LIMITS, type IndexLimits } from '../../../src/features/listings/index/key-indexes.ts';
-import { listingDemand } from '../../../src/serving/admission/demand.ts';
+import type { ListKeysRequest, WriteRequest } from '../../../src/replication/coordinator/api.ts';
+import { listingDemand } from '../../../src/server/serving/admission/demand.ts';
 import { flip, started } from '../../support/damaged-records.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { ListKeysRequest } from '../../../src/coordinator/api.ts';
 import { nodeId } from '../../../src/core/ids.ts';
 import type { QuorumLevel } from '../../../src/core/quorum/quorum-spec.ts';
 import { LIST_CHANGES } from '../../../src/features/listings/changed-keys.ts';
+import type { ListKeysRequest } from '../../../src/replication/coordinator/api.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { ListKeysRequest, ListKeysResult, WriteRequest } from '../../../src/coordinator/api.ts';
 import { compareKeys, objectKey, partition } from '../../../src/core/ids.ts';
+import type { ListKeysRequest, ListKeysResult, WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { damage, flip, KEY, started } from '../../support/damaged-records.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';

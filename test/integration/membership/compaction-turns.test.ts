@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { FatalError } from '../../../src/contracts/errors.ts';
-import type { Compaction } from '../../../src/contracts/ports.ts';
+import { FatalError } from '../../../src/platform/contracts/errors.ts';
+import type { Compaction } from '../../../src/platform/contracts/ports.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 
 /** A compaction that runs until the test ends it. */

@@ -7,7 +7,7 @@ import { pack, unpack } from 'msgpackr';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ByteWriter } from '../../../src/core/bytes.ts';
 import { partition } from '../../../src/core/ids.ts';
-import { writeNotice } from '../../../src/rpc/envelope.ts';
+import { writeNotice } from '../../../src/platform/rpc/envelope.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isRaft, noticeBody } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { FatalError } from '../../../src/contracts/errors.ts';
 import { nodeId } from '../../../src/core/ids.ts';
+import { FatalError } from '../../../src/platform/contracts/errors.ts';
 import type { Loses } from '../../support/faulty-ports.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isRaft, isReply } from '../../support/messages.ts';

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { HEARTBEAT_MS } from '../../../src/membership/failure-detection/failure-detector.ts';
+import { HEARTBEAT_MS } from '../../../src/replication/membership/failure-detection/failure-detector.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isNotice, isRaft } from '../../support/messages.ts';
 import { errorOf } from '../../support/requests.ts';

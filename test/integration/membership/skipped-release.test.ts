@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import { logIndex } from '../../../src/core/ids.ts';
 import { invariant } from '../../../src/core/invariant.ts';
-import { upgradeObstacle } from '../../../src/membership/joining/skipped-release.ts';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '../../../src/rpc/protocol.ts';
-import { OWN_VERSIONS } from '../../../src/rpc/transport/handshake.ts';
+import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '../../../src/platform/rpc/protocol.ts';
+import { OWN_VERSIONS } from '../../../src/platform/rpc/transport/handshake.ts';
+import { upgradeObstacle } from '../../../src/replication/membership/joining/skipped-release.ts';
 import { createCommand, History } from '../../support/cluster-states.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { memberOf } from '../../support/newcomers.ts';

@@ -1,8 +1,8 @@
 /** Rule upgrade-before-data. */
 import { expect, it } from 'vitest';
-import { storedIdentity } from '../../../src/membership/joining/data-folder.ts';
-import { PROTOCOL_VERSION_MIN } from '../../../src/rpc/protocol.ts';
-import { OWN_VERSIONS } from '../../../src/rpc/transport/handshake.ts';
+import { PROTOCOL_VERSION_MIN } from '../../../src/platform/rpc/protocol.ts';
+import { OWN_VERSIONS } from '../../../src/platform/rpc/transport/handshake.ts';
+import { storedIdentity } from '../../../src/replication/membership/joining/data-folder.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { put } from '../../support/requests.ts';
 

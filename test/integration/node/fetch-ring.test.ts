@@ -4,10 +4,10 @@ import { QuorateClient } from '../../../src/client/quorate-client.ts';
 import { memberUrl } from '../../../src/client/routing/node-order.ts';
 import { fetchRing } from '../../../src/client/routing/ring-router.ts';
 import { nodeId } from '../../../src/core/ids.ts';
-import { DEFAULT_HTTP_LIMITS } from '../../../src/http/http-limits.ts';
-import { createHttpServer, type HttpServer } from '../../../src/http/server.ts';
-import { systemClock } from '../../../src/system/system-clock.ts';
-import { systemRandom } from '../../../src/system/system-random.ts';
+import { systemClock } from '../../../src/platform/system/system-clock.ts';
+import { systemRandom } from '../../../src/platform/system/system-random.ts';
+import { DEFAULT_HTTP_LIMITS } from '../../../src/server/http/http-limits.ts';
+import { createHttpServer, type HttpServer } from '../../../src/server/http/server.ts';
 import { CannedServer, closedAddress } from '../../support/canned-server.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 

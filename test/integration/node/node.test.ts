@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { GetRequest, WriteRequest } from '../../../src/coordinator/api.ts';
 import { DELETE } from '../../../src/core/key-change.ts';
+import type { GetRequest, WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 
 const write = (key: string, value: string | undefined, more: Partial<WriteRequest> = {}): WriteRequest => ({

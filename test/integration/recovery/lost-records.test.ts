@@ -1,10 +1,10 @@
 /** Whole nodes in this process, one of whose disks silently loses a record (rule loss-is-noticed). */
 import { describe, expect, it } from 'vitest';
-import { tryStore } from '../../../src/contracts/errors.ts';
 import { nodeId, type ObjectKey, objectKey, partition } from '../../../src/core/ids.ts';
 import { ASCENDING, DESCENDING } from '../../../src/core/key-order.ts';
-import { UNREADABLE_MS } from '../../../src/recovery/damage-repair.ts';
-import { LOST_FOR_GOOD } from '../../../src/recovery/lost-key-search.ts';
+import { tryStore } from '../../../src/platform/contracts/errors.ts';
+import { UNREADABLE_MS } from '../../../src/replication/recovery/damage-repair.ts';
+import { LOST_FOR_GOOD } from '../../../src/replication/recovery/lost-key-search.ts';
 import { marksKey, metaBounds, metaStateKey, objectStateKey } from '../../../src/storage/state/state-format.ts';
 import { InProcessCluster, type InProcessOptions } from '../../support/in-process-cluster.ts';
 import { get, put, remove, valuesOf } from '../../support/requests.ts';

@@ -4,7 +4,7 @@
  */
 
 import { expect, it } from 'vitest';
-import type { WriteRequest } from '../../../src/coordinator/api.ts';
+import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { damage, type Setting, started } from '../../support/damaged-records.ts';
 import { requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';

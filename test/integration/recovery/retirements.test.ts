@@ -1,5 +1,4 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest';
-import { StoreError } from '../../../src/contracts/errors.ts';
 import { ByteWriter } from '../../../src/core/bytes.ts';
 import { actorIncarnation, actorMember, actorOf, type Dot, formatDot } from '../../../src/core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, floorIncarnation, hasDot, hasFloor } from '../../../src/core/causality/dot-set.ts';
@@ -13,11 +12,12 @@ import {
   type Partition,
   partition,
 } from '../../../src/core/ids.ts';
-import { readRetirementRequest } from '../../../src/recovery/retirements.ts';
-import { HINTS } from '../../../src/replica/hints/hint-format.ts';
-import { KEEP_HINT, writeHintRequest } from '../../../src/replica/hints/hint-messages.ts';
-import { REPLICATE, writeReplicateRequest } from '../../../src/replica/messages/replicate.ts';
-import type { CallOutcome } from '../../../src/rpc/calls.ts';
+import { StoreError } from '../../../src/platform/contracts/errors.ts';
+import type { CallOutcome } from '../../../src/platform/rpc/calls.ts';
+import { readRetirementRequest } from '../../../src/replication/recovery/retirements.ts';
+import { HINTS } from '../../../src/replication/replica/hints/hint-format.ts';
+import { KEEP_HINT, writeHintRequest } from '../../../src/replication/replica/hints/hint-messages.ts';
+import { REPLICATE, writeReplicateRequest } from '../../../src/replication/replica/messages/replicate.ts';
 import { containerOf } from '../../support/causality.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isRaft, requestMethod, requestOf } from '../../support/messages.ts';

@@ -2,10 +2,10 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { ClusterAccess } from '../../../src/core/cluster/access.ts';
 import { nodeId } from '../../../src/core/ids.ts';
-import { SurvivingFolder } from '../../../src/recovery/surviving-folder.ts';
+import { loadHashes } from '../../../src/platform/system/hash.ts';
+import { systemRandom } from '../../../src/platform/system/system-random.ts';
+import { SurvivingFolder } from '../../../src/replication/recovery/surviving-folder.ts';
 import { openStore } from '../../../src/storage/open-store.ts';
-import { loadHashes } from '../../../src/system/hash.ts';
-import { systemRandom } from '../../../src/system/system-random.ts';
 import { messageKind } from '../../simulator/trace.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { itemAt, itemsUpTo, LargeList } from '../../support/large-lists.ts';

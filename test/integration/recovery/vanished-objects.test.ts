@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { runCount } from '../../../src/core/causality/dot-set.ts';
 import { objectKey, type Partition, partition } from '../../../src/core/ids.ts';
-import { OBJECTS_VANISHED } from '../../../src/membership/membership.ts';
+import { OBJECTS_VANISHED } from '../../../src/replication/membership/membership.ts';
 import { marksKey, objectStateKey } from '../../../src/storage/state/state-format.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { get, put, valuesOf } from '../../support/requests.ts';

@@ -1,7 +1,7 @@
 /** The flows that Redis commands enter, and what these pay for them. */
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
-import { AdmissionControl } from '../../../src/serving/admission/admission-control.ts';
-import { Flow } from '../../../src/serving/admission/flow.ts';
+import { AdmissionControl } from '../../../src/server/serving/admission/admission-control.ts';
+import { Flow } from '../../../src/server/serving/admission/flow.ts';
 import { connectRedis } from '../../support/cluster-redis.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 

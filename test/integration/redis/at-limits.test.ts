@@ -1,12 +1,12 @@
 /** A queue at a limit drains, and loses nothing. */
 
 import { describe, expect, it } from 'vitest';
-import { WaitingClients } from '../../../src/redis/blocking/waiting-clients.ts';
-import type { KeyCommand } from '../../../src/redis/commands/command.ts';
-import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/single-key.ts';
-import { KeyQueue } from '../../../src/redis/keys/key-queue.ts';
-import type { Task } from '../../../src/redis/keys/task.ts';
-import { encodeReply } from '../../../src/redis/protocol/reply.ts';
+import { WaitingClients } from '../../../src/server/redis/blocking/waiting-clients.ts';
+import type { KeyCommand } from '../../../src/server/redis/commands/command.ts';
+import { COMMANDS_ON_KEYS } from '../../../src/server/redis/commands/single-key.ts';
+import { KeyQueue } from '../../../src/server/redis/keys/key-queue.ts';
+import type { Task } from '../../../src/server/redis/keys/task.ts';
+import { encodeReply } from '../../../src/server/redis/protocol/reply.ts';
 import { JUST_SENT, redisDepsOf } from '../../support/cluster-redis.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { StoreError } from '../../../src/contracts/errors.ts';
-import { Buckets } from '../../../src/redis/keys/buckets.ts';
+import { StoreError } from '../../../src/platform/contracts/errors.ts';
+import { Buckets } from '../../../src/server/redis/keys/buckets.ts';
 import { connectRedis } from '../../support/cluster-redis.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { errorOf } from '../../support/requests.ts';

@@ -1,9 +1,9 @@
 import { afterEach, beforeAll, describe, expect, it } from 'vitest';
-import type { WriteRequest } from '../../../src/coordinator/api.ts';
-import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/single-key.ts';
-import { updateOf } from '../../../src/redis/keys/update.ts';
-import { decodeReplies, repliesFromShortReply } from '../../../src/redis/keys/update-replies.ts';
-import { encodeReply } from '../../../src/redis/protocol/reply.ts';
+import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
+import { COMMANDS_ON_KEYS } from '../../../src/server/redis/commands/single-key.ts';
+import { updateOf } from '../../../src/server/redis/keys/update.ts';
+import { decodeReplies, repliesFromShortReply } from '../../../src/server/redis/keys/update-replies.ts';
+import { encodeReply } from '../../../src/server/redis/protocol/reply.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isReply, requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';

@@ -1,10 +1,10 @@
 import { beforeAll, expect, it } from 'vitest';
-import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/single-key.ts';
-import { KEY_ROWS } from '../../../src/redis/dispatch/key-rows.ts';
-import { Buckets } from '../../../src/redis/keys/buckets.ts';
-import { updateOf } from '../../../src/redis/keys/update.ts';
-import { KeyAccess } from '../../../src/redis/procedures/procedure.ts';
-import { encodeReply } from '../../../src/redis/protocol/reply.ts';
+import { COMMANDS_ON_KEYS } from '../../../src/server/redis/commands/single-key.ts';
+import { KEY_ROWS } from '../../../src/server/redis/dispatch/key-rows.ts';
+import { Buckets } from '../../../src/server/redis/keys/buckets.ts';
+import { updateOf } from '../../../src/server/redis/keys/update.ts';
+import { KeyAccess } from '../../../src/server/redis/procedures/procedure.ts';
+import { encodeReply } from '../../../src/server/redis/protocol/reply.ts';
 import { MemoryNodeApi } from '../../../src/testing/memory-node-api.ts';
 import { JUST_SENT } from '../../support/cluster-redis.ts';
 import { httpOptions } from '../../support/http-server.ts';

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { updateOf } from '../../../src/redis/keys/update.ts';
-import { decodeReplies, repliesFromShortReply } from '../../../src/redis/keys/update-replies.ts';
-import { encodeReply } from '../../../src/redis/protocol/reply.ts';
-import { EVAL } from '../../../src/redis/scripts/lua-command.ts';
+import { updateOf } from '../../../src/server/redis/keys/update.ts';
+import { decodeReplies, repliesFromShortReply } from '../../../src/server/redis/keys/update-replies.ts';
+import { encodeReply } from '../../../src/server/redis/protocol/reply.ts';
+import { EVAL } from '../../../src/server/redis/scripts/lua-command.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isReply } from '../../support/messages.ts';
 import { get } from '../../support/requests.ts';

@@ -1,10 +1,10 @@
 import { beforeAll, beforeEach, expect, it } from 'vitest';
-import type { Waiter } from '../../../src/redis/blocking/waiter.ts';
-import type { WaitingClients } from '../../../src/redis/blocking/waiting-clients.ts';
-import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/single-key.ts';
-import { KEY_ROWS } from '../../../src/redis/dispatch/key-rows.ts';
-import { updateOf } from '../../../src/redis/keys/update.ts';
-import { encodeReply } from '../../../src/redis/protocol/reply.ts';
+import type { Waiter } from '../../../src/server/redis/blocking/waiter.ts';
+import type { WaitingClients } from '../../../src/server/redis/blocking/waiting-clients.ts';
+import { COMMANDS_ON_KEYS } from '../../../src/server/redis/commands/single-key.ts';
+import { KEY_ROWS } from '../../../src/server/redis/dispatch/key-rows.ts';
+import { updateOf } from '../../../src/server/redis/keys/update.ts';
+import { encodeReply } from '../../../src/server/redis/protocol/reply.ts';
 import { JUST_SENT, redisDepsOf } from '../../support/cluster-redis.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isChanged, isReply } from '../../support/messages.ts';

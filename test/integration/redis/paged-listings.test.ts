@@ -1,11 +1,11 @@
 /** What listings, feeds and failed conditions show of paged collections, at a node that has none of their pages. */
 import { beforeAll, expect, test } from 'vitest';
-import type { ListedEntry, ListKeysRequest } from '../../../src/coordinator/api.ts';
 import { nodeId } from '../../../src/core/ids.ts';
 import { CONTENT_TYPES } from '../../../src/features/collections/types/json-form.ts';
-import type { KeyCommand } from '../../../src/redis/commands/command.ts';
-import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/single-key.ts';
-import { updateOf } from '../../../src/redis/keys/update.ts';
+import type { ListedEntry, ListKeysRequest } from '../../../src/replication/coordinator/api.ts';
+import type { KeyCommand } from '../../../src/server/redis/commands/command.ts';
+import { COMMANDS_ON_KEYS } from '../../../src/server/redis/commands/single-key.ts';
+import { updateOf } from '../../../src/server/redis/keys/update.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { errorOf, get, put } from '../../support/requests.ts';
 

@@ -1,5 +1,5 @@
 import { beforeEach, expect, it } from 'vitest';
-import { WAIT_MS } from '../../../src/redis/pubsub/peer-link.ts';
+import { WAIT_MS } from '../../../src/server/redis/pubsub/peer-link.ts';
 import { connectRedis } from '../../support/cluster-redis.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';

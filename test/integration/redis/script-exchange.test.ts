@@ -1,6 +1,6 @@
 import { beforeEach, expect, it } from 'vitest';
-import { sha1 } from '../../../src/redis/scripts/lua-command.ts';
-import { WAIT_MS } from '../../../src/redis/scripts/script-exchange.ts';
+import { sha1 } from '../../../src/server/redis/scripts/lua-command.ts';
+import { WAIT_MS } from '../../../src/server/redis/scripts/script-exchange.ts';
 import { connectRedis, type RedisConnection } from '../../support/cluster-redis.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 

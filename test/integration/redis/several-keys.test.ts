@@ -1,6 +1,6 @@
 /** A command on several keys that reports no change has left none. */
 import { beforeEach, expect, it } from 'vitest';
-import { StoreError } from '../../../src/contracts/errors.ts';
+import { StoreError } from '../../../src/platform/contracts/errors.ts';
 import { connectRedis } from '../../support/cluster-redis.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 

@@ -1,10 +1,10 @@
 /** The hints of keys that are written all through an outage: pruned, extended by deltas, and delivered whole. */
 
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import { runCount } from '../../../src/core/causality/dot-set.ts';
 import { objectKey, partition } from '../../../src/core/ids.ts';
-import { DELTAS } from '../../../src/replica/hints/hint-format.ts';
+import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
+import { DELTAS } from '../../../src/replication/replica/hints/hint-format.ts';
 import { backupOf, restoreFolders, type TakenBackup } from '../../support/backups.ts';
 import { increment } from '../../support/crdts.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';

@@ -3,8 +3,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { decodeContainer, encodeContainer } from '../../../src/core/causality/container.ts';
 import { objectKey, type Partition, partition } from '../../../src/core/ids.ts';
-import { CONTENT_DIFFERS } from '../../../src/repair/anti-entropy/content-checks.ts';
-import { CONTENT_MISMATCH } from '../../../src/repair/anti-entropy/content-scan.ts';
+import { CONTENT_DIFFERS } from '../../../src/replication/repair/anti-entropy/content-checks.ts';
+import { CONTENT_MISMATCH } from '../../../src/replication/repair/anti-entropy/content-scan.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { objectKey } from '../../../src/core/ids.ts';
-import { nextInFlightMax } from '../../../src/repair/hinted-handoff/hinted-handoff.ts';
+import { nextInFlightMax } from '../../../src/replication/repair/hinted-handoff/hinted-handoff.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isReply, requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';

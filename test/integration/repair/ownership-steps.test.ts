@@ -3,7 +3,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import type { StagedChange } from '../../../src/core/cluster/cluster-state.ts';
 import { isOwnershipStable } from '../../../src/core/cluster/ownership-change.ts';
 import { memberNumber, nodeId, partition } from '../../../src/core/ids.ts';
-import { hintKey } from '../../../src/replica/hints/hint-format.ts';
+import { hintKey } from '../../../src/replication/replica/hints/hint-format.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { get, put, valuesOf } from '../../support/requests.ts';
 

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { GetRequest, GetResult, WriteRequest, WriteResult } from '../../../src/coordinator/api.ts';
 import { decodeContainer } from '../../../src/core/causality/container.ts';
 import { epoch, nodeId, objectKey } from '../../../src/core/ids.ts';
+import type { GetRequest, GetResult, WriteRequest, WriteResult } from '../../../src/replication/coordinator/api.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';

@@ -1,10 +1,10 @@
 /** Records with a valid checksum that no running node stores, such as those of a folder that 0.6.0 has restored. */
 import { beforeEach, expect, it } from 'vitest';
-import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import { decodeContainer, encodeContainer } from '../../../src/core/causality/container.ts';
 import { dotOf } from '../../../src/core/causality/dot.ts';
 import { EMPTY_DOTS } from '../../../src/core/causality/dot-set.ts';
 import { objectKey, partition } from '../../../src/core/ids.ts';
+import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { connectRedis } from '../../support/cluster-redis.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { get, put, remove, valuesOf } from '../../support/requests.ts';

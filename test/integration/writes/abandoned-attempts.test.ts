@@ -1,6 +1,5 @@
 /** A client gives up on the first attempt of a write, retries it at another node, and goes on. That attempt appears later. */
 import { describe, expect, it } from 'vitest';
-import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import { ByteWriter } from '../../../src/core/bytes.ts';
 import { decodeContainer } from '../../../src/core/causality/container.ts';
 import { timestampAt } from '../../../src/core/causality/timestamp.ts';
@@ -8,6 +7,7 @@ import { decodeEntries } from '../../../src/core/crdt/entries.ts';
 import type { Step } from '../../../src/core/crdt/operation.ts';
 import { type NodeId, objectKey, partition } from '../../../src/core/ids.ts';
 import { type CrdtType, headWithReceipts } from '../../../src/core/versions/version.ts';
+import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { backupOf, restoreFolders } from '../../support/backups.ts';
 import { add, assign, increment, remove as removal } from '../../support/crdts.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import { objectKey, partition } from '../../../src/core/ids.ts';
+import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { increment } from '../../support/crdts.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isNotice, requestMethod } from '../../support/messages.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import type { Operation } from '../../../src/core/crdt/operation.ts';
 import { DELETE } from '../../../src/core/key-change.ts';
+import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { add, assign, increment } from '../../support/crdts.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';

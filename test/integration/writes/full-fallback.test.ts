@@ -1,6 +1,6 @@
 /** Writes that no owner can accept, and not every fallback can either. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { WriteRequest, WriteResult } from '../../../src/coordinator/api.ts';
+import type { WriteRequest, WriteResult } from '../../../src/replication/coordinator/api.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { errorOf, get, put, valuesOf } from '../../support/requests.ts';
 

@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, it } from 'vitest';
-import type { GetRequest, WriteRequest } from '../../../src/coordinator/api.ts';
+import type { GetRequest, WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';

@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, it } from 'vitest';
-import type { GetRequest, WriteRequest } from '../../../src/coordinator/api.ts';
+import type { GetRequest, WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { get, put, remove, valuesOf } from '../../support/requests.ts';
 import { startWithBucket } from '../../support/touches.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import { decodeContainer } from '../../../src/core/causality/container.ts';
 import { objectKey, partition } from '../../../src/core/ids.ts';
+import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { dot } from '../../support/causality.ts';
 import { InProcessCluster, type InProcessOptions } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';

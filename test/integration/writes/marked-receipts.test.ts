@@ -1,10 +1,10 @@
 /** Many earlier copies of puts appear late, after retries by clients or hedges by a node (rule retries-stay-remembered). */
 import { describe, expect, it } from 'vitest';
-import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import { decodeContainer } from '../../../src/core/causality/container.ts';
 import { objectKey, partition } from '../../../src/core/ids.ts';
 import { headWithReceipts } from '../../../src/core/versions/version.ts';
-import { OWN_VERSIONS } from '../../../src/rpc/transport/handshake.ts';
+import { OWN_VERSIONS } from '../../../src/platform/rpc/transport/handshake.ts';
+import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { backupOf, restoreFolders } from '../../support/backups.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';

@@ -1,13 +1,13 @@
 /** No limit refuses a write that adds no data, whichever node receives it. */
 
 import { describe, expect, it } from 'vitest';
-import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import type { BucketProperties } from '../../../src/core/cluster/bucket-properties.ts';
 import type { Step } from '../../../src/core/crdt/operation.ts';
-import { COMMANDS_ON_KEYS } from '../../../src/redis/commands/single-key.ts';
-import { updateOf } from '../../../src/redis/keys/update.ts';
-import { decodeReplies } from '../../../src/redis/keys/update-replies.ts';
-import { encodeReply } from '../../../src/redis/protocol/reply.ts';
+import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
+import { COMMANDS_ON_KEYS } from '../../../src/server/redis/commands/single-key.ts';
+import { updateOf } from '../../../src/server/redis/keys/update.ts';
+import { decodeReplies } from '../../../src/server/redis/keys/update-replies.ts';
+import { encodeReply } from '../../../src/server/redis/protocol/reply.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';

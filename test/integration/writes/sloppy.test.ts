@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { GetResult, WriteRequest, WriteResult } from '../../../src/coordinator/api.ts';
 import { nodeId } from '../../../src/core/ids.ts';
+import type { GetResult, WriteRequest, WriteResult } from '../../../src/replication/coordinator/api.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isNotice, requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import { decodeContainer } from '../../../src/core/causality/container.ts';
 import { objectKey, partition } from '../../../src/core/ids.ts';
 import { headWithReceipts } from '../../../src/core/versions/version.ts';
+import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';

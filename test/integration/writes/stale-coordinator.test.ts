@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import type { Step } from '../../../src/core/crdt/operation.ts';
 import { partition } from '../../../src/core/ids.ts';
 import type { CrdtType } from '../../../src/core/versions/version.ts';
+import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { add, increment, remove as removal } from '../../support/crdts.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';

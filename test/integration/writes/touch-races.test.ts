@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { StoreError } from '../../../src/contracts/errors.ts';
-import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import { UNLIMITED } from '../../../src/core/cluster/bucket-properties.ts';
+import { StoreError } from '../../../src/platform/contracts/errors.ts';
+import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { errorOf, put, remove, valuesOf } from '../../support/requests.ts';
 import { runs } from '../../support/times.ts';
 import { startWithBucket, touch } from '../../support/touches.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { GetResult } from '../../../src/coordinator/api.ts';
 import { UNLIMITED } from '../../../src/core/cluster/bucket-properties.ts';
 import { objectKey } from '../../../src/core/ids.ts';
+import type { GetResult } from '../../../src/replication/coordinator/api.ts';
 import { isHeartbeat, requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';
 import { errorOf, put, remove, valuesOf } from '../../support/requests.ts';

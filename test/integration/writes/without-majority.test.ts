@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import type { Step } from '../../../src/core/crdt/operation.ts';
+import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { add, remove as removal } from '../../support/crdts.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';

@@ -1,7 +1,7 @@
 import type { Command } from '../../../src/core/cluster/command.ts';
 import type { EntryId } from '../../../src/core/raft/types.ts';
-import type { MetadataGroup } from '../../../src/membership/raft-group/metadata-group.ts';
-import { commandIn } from '../../../src/membership/raft-group/raft-storage.ts';
+import type { MetadataGroup } from '../../../src/replication/membership/raft-group/metadata-group.ts';
+import { commandIn } from '../../../src/replication/membership/raft-group/raft-storage.ts';
 import { RaftSafety } from '../../support/raft/raft-safety.ts';
 import { boundedCounter } from '../linearizability/bounded-counter.ts';
 import { checkLinearizable, describeViolation } from '../linearizability/check-linearizable.ts';

@@ -1,8 +1,8 @@
-import type { GetResult, WriteResult } from '../../../src/coordinator/api.ts';
 import { formatDot } from '../../../src/core/causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS, hasDot, isSubset, union } from '../../../src/core/causality/dot-set.ts';
 import type { ObjectKey } from '../../../src/core/ids.ts';
 import { type CountLevel, isByZone, resolveLevel } from '../../../src/core/quorum/quorum-spec.ts';
+import type { GetResult, WriteResult } from '../../../src/replication/coordinator/api.ts';
 import { type Answer, type Asked, type Request, shownBy, type WriteEvent } from '../history.ts';
 import type { Simulation } from '../simulation.ts';
 import { storedDots } from './stored-data.ts';

@@ -1,9 +1,9 @@
-import type { Sequence } from '../../../src/contracts/ports.ts';
 import { formatDot, sameDot } from '../../../src/core/causality/dot.ts';
 import { floorIncarnation, hasDot } from '../../../src/core/causality/dot-set.ts';
 import type { ClusterState } from '../../../src/core/cluster/cluster-state.ts';
 import { locationOf } from '../../../src/core/cluster/member-location.ts';
 import { type Location, machineIn } from '../../../src/core/ring/location.ts';
+import type { Sequence } from '../../../src/platform/contracts/ports.ts';
 import { shownBy } from '../history.ts';
 import type { Plan } from '../planning/plan.ts';
 import type { Simulation } from '../simulation.ts';

@@ -1,5 +1,3 @@
-import type { Store } from '../../../src/contracts/ports.ts';
-import type { QuorumReport } from '../../../src/coordinator/api.ts';
 import { type Container, decodeContainer, EMPTY_CONTAINER } from '../../../src/core/causality/container.ts';
 import { hasDot } from '../../../src/core/causality/dot-set.ts';
 import type { ClusterState } from '../../../src/core/cluster/cluster-state.ts';
@@ -7,6 +5,8 @@ import type { Partition } from '../../../src/core/ids.ts';
 import { memoized } from '../../../src/core/memoized.ts';
 import { isLinearizable } from '../../../src/core/versions/encoded-version.ts';
 import { ballotOf, compareBallots } from '../../../src/features/linearizable/paxos/ballot.ts';
+import type { Store } from '../../../src/platform/contracts/ports.ts';
+import type { QuorumReport } from '../../../src/replication/coordinator/api.ts';
 import type { WriteEvent } from '../history.ts';
 import type { Simulation } from '../simulation.ts';
 import type { Machine } from '../world/machine.ts';

@@ -1,4 +1,3 @@
-import type { Store } from '../../../src/contracts/ports.ts';
 import { ByteWriter } from '../../../src/core/bytes.ts';
 import { decodeContainer } from '../../../src/core/causality/container.ts';
 import type { Sibling } from '../../../src/core/causality/sibling-list.ts';
@@ -11,6 +10,7 @@ import { visible } from '../../../src/core/reduction/reduction.ts';
 import { isReceiptPage } from '../../../src/core/versions/encoded-version.ts';
 import { decodeVersion, pagedHeadIn } from '../../../src/core/versions/version.ts';
 import { decodeHead } from '../../../src/features/collections/tree/page-format.ts';
+import type { Store } from '../../../src/platform/contracts/ports.ts';
 import type { Simulation } from '../simulation.ts';
 
 /**

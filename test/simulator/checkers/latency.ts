@@ -1,4 +1,4 @@
-import { SUSPECT_AFTER_MS } from '../../../src/membership/failure-detection/failure-detector.ts';
+import { SUSPECT_AFTER_MS } from '../../../src/replication/membership/failure-detection/failure-detector.ts';
 import type { Excuse } from '../excuses.ts';
 import type { BadSpell } from '../planning/bad-node-plan.ts';
 import { idOf } from '../planning/cluster-shape.ts';

@@ -1,6 +1,6 @@
-import { StoreError } from '../../../src/contracts/errors.ts';
-import type { ListedEntry, ListKeysRequest, ListKeysResult } from '../../../src/coordinator/api.ts';
 import { keyOf, objectKey } from '../../../src/core/ids.ts';
+import { StoreError } from '../../../src/platform/contracts/errors.ts';
+import type { ListedEntry, ListKeysRequest, ListKeysResult } from '../../../src/replication/coordinator/api.ts';
 import type { WriteEvent } from '../history.ts';
 import type { Simulation } from '../simulation.ts';
 import { type FeedReader, valuesIn } from '../workloads/feed-readers.ts';

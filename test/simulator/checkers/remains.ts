@@ -1,4 +1,3 @@
-import type { Store } from '../../../src/contracts/ports.ts';
 import { type Container, decodeContainer } from '../../../src/core/causality/container.ts';
 import { type DotSet, EMPTY_DOTS, runCount, subtract, union } from '../../../src/core/causality/dot-set.ts';
 import type { Sibling } from '../../../src/core/causality/sibling-list.ts';
@@ -15,8 +14,9 @@ import { isPageKey } from '../../../src/core/pages/page-keys.ts';
 import { visible } from '../../../src/core/reduction/reduction.ts';
 import { hasCrdtEntries } from '../../../src/core/versions/encoded-version.ts';
 import { headOf } from '../../../src/core/versions/version.ts';
-import { type DueKey, ExpiryIndex } from '../../../src/replica/expiry/expiry-index.ts';
-import { DELTAS, HINTS } from '../../../src/replica/hints/hint-format.ts';
+import type { Store } from '../../../src/platform/contracts/ports.ts';
+import { type DueKey, ExpiryIndex } from '../../../src/replication/replica/expiry/expiry-index.ts';
+import { DELTAS, HINTS } from '../../../src/replication/replica/hints/hint-format.ts';
 import type { Simulation } from '../simulation.ts';
 import { isChurned } from '../workloads/churn.ts';
 import { isTyped } from '../workloads/data-types.ts';

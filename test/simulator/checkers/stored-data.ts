@@ -11,8 +11,8 @@ import {
 } from '../../../src/core/causality/dot-set.ts';
 import type { NodeId, ObjectKey, Partition } from '../../../src/core/ids.ts';
 import { headOf } from '../../../src/core/versions/version.ts';
-import { CONTENT_CORRUPT, CONTENT_DIFFERS } from '../../../src/repair/anti-entropy/content-checks.ts';
-import { CONTENT_MISMATCH, COUNTS_CORRECTED } from '../../../src/repair/anti-entropy/content-scan.ts';
+import { CONTENT_CORRUPT, CONTENT_DIFFERS } from '../../../src/replication/repair/anti-entropy/content-checks.ts';
+import { CONTENT_MISMATCH, COUNTS_CORRECTED } from '../../../src/replication/repair/anti-entropy/content-scan.ts';
 import { dotName } from '../history.ts';
 import type { Simulation } from '../simulation.ts';
 import { isRacing } from '../workloads/racing-clients.ts';

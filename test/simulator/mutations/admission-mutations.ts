@@ -1,90 +1,90 @@
 import type { Mutation } from './mutation.ts';
 
-const FAIR = { rule: 'fair-admission', test: 'src/serving/admission/admission-control.test.ts' } as const;
-const TICKS = { rule: 'short-ticks', test: 'src/scheduling/tick-budget.test.ts' } as const;
+const FAIR = { rule: 'fair-admission', test: 'src/server/serving/admission/admission-control.test.ts' } as const;
+const TICKS = { rule: 'short-ticks', test: 'src/platform/scheduling/tick-budget.test.ts' } as const;
 
 /** What keeps one client's work from holding up that of others. */
 export const ADMISSION_MUTATIONS: readonly Mutation[] = [
   {
     name: 'all buckets share one flow',
-    file: 'serving/admission/admission-control.js',
+    file: 'server/serving/admission/admission-control.js',
     find: '?? kind} ${bucket}`',
     replace: '?? kind}`',
     ...FAIR,
   },
   {
     name: 'flows take turns only in rounds',
-    file: 'serving/admission/turns.js',
+    file: 'server/serving/admission/turns.js',
     find: 'this.leadOfRounds > 0 ? this.oldest() : this.nextInRound()',
     replace: 'this.nextInRound()',
     ...FAIR,
   },
   {
     name: 'flows take turns only by arrival',
-    file: 'serving/admission/turns.js',
+    file: 'server/serving/admission/turns.js',
     find: 'this.leadOfRounds > 0 ? this.oldest() : this.nextInRound()',
     replace: 'this.oldest()',
     ...FAIR,
   },
   {
     name: 'a turn costs the same for all work',
-    file: 'serving/admission/admission-control.js',
+    file: 'server/serving/admission/admission-control.js',
     find: 'level.turns.charge(flow, cost)',
     replace: 'level.turns.charge(flow, 1)',
     ...FAIR,
   },
   {
     name: 'a flow does not pay for what its work turns out to cost',
-    file: 'serving/admission/admission-control.js',
+    file: 'server/serving/admission/admission-control.js',
     find: 'flow?.measuredCost ?? 0',
     replace: '0',
     ...FAIR,
   },
   {
     name: 'an overloaded flow serves its oldest request first',
-    file: 'serving/admission/flow.js',
+    file: 'server/serving/admission/flow.js',
     find: 'this.requests.pop()',
     replace: 'this.requests.shift()',
     ...FAIR,
   },
   {
     name: 'bulk work gives way in full to a trickle',
-    file: 'serving/admission/contention.js',
+    file: 'server/serving/admission/contention.js',
     find: '(this.cancelled / FULL_COST) ** 3',
     replace: 'Number(this.cancelled > 0.1)',
     ...FAIR,
   },
   {
     name: 'bulk work never gives way',
-    file: 'serving/admission/contention.js',
+    file: 'server/serving/admission/contention.js',
     find: 'this.cancelled += Math.min(cost, this.lead);',
     replace: '',
     ...FAIR,
   },
   {
     name: 'a large value waits for only half of its timeout',
-    file: 'serving/admission/work-kinds.js',
+    file: 'server/serving/admission/work-kinds.js',
     find: '2 * durationMs',
     replace: 'timeoutMs',
     ...FAIR,
   },
   {
     name: 'a tick runs a step of every job',
-    file: 'scheduling/tick-budget.js',
+    file: 'platform/scheduling/tick-budget.js',
     find: ' && !this.isSpent)',
     replace: ')',
     ...TICKS,
   },
   {
     name: 'a new job waits until all others have ended',
-    file: 'scheduling/tick-budget.js',
+    file: 'platform/scheduling/tick-budget.js',
     find: '(isOverdue && !this.lastStepBeganJob)',
     replace: 'false',
     ...TICKS,
   },
   {
     name: 'no tick is left to requests',
-    file: 'scheduling/tick-budget.js',
+    file: 'platform/scheduling/tick-budget.js',
     find: 'this.runAfter(FREE_TICKS,',
     replace: 'this.runAfter(0,',
     ...TICKS,

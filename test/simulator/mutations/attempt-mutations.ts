@@ -20,14 +20,14 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'the first attempt of an operation does not read for its receipt',
-    file: 'coordinator/write/write-policy.js',
+    file: 'replication/coordinator/write/write-policy.js',
     find: 'holds(row[1], isKeyed)',
     replace: "holds(row[1], isKeyed) && write.attempt !== 'first'",
     ...FINAL,
   },
   {
     name: 'an operation is raised above the entries that have arrived since its read',
-    file: 'replica/writes/crdt-operations.js',
+    file: 'replication/replica/writes/crdt-operations.js',
     find: 'write.isTimestampFinal ?',
     replace: 'false ?',
     ...FINAL,
@@ -41,21 +41,21 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'an operation gets a new timestamp after it has waited for a majority in vain',
-    file: 'coordinator/write/read-before-write.js',
+    file: 'replication/coordinator/write/read-before-write.js',
     find: 'hasMajority ? summary.timestamp',
     replace: 'true ? summary.timestamp',
     ...FINAL,
   },
   {
     name: 'an operation without a majority ignores the entries that it has read',
-    file: 'coordinator/write/read-before-write.js',
+    file: 'replication/coordinator/write/read-before-write.js',
     find: 'summary.latest + 1',
     replace: '0',
     ...FINAL,
   },
   {
     name: 'a summary ignores the timestamps of a large value',
-    file: 'replica/messages/key-summaries.js',
+    file: 'replication/replica/messages/key-summaries.js',
     find: 'values === siblings ? NO_TIMESTAMP',
     replace: 'values === siblings || siblings.length > 64 ? NO_TIMESTAMP',
     ...FINAL,
@@ -98,7 +98,7 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an entry is hidden although a late duplicate without a majority may have taken its twin',
     rule: 'attempts-end-together',
-    file: 'replica/writes/crdt-operations.js',
+    file: 'replication/replica/writes/crdt-operations.js',
     find: "write.isUnchecked ? 'unchecked' : 'checked'",
     replace: "'checked'",
     test: ABANDONED,
@@ -106,7 +106,7 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'no owner deletes a hidden entry',
     rule: 'attempts-end-together',
-    file: 'replica/partition/partition-replica.js',
+    file: 'replication/replica/partition/partition-replica.js',
     find: 'hidden.length > 0 &&',
     replace: 'false &&',
     test: ABANDONED,
@@ -134,14 +134,14 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'the hedge of a forwarded put has no mark',
-    file: 'coordinator/write/write-machine.js',
+    file: 'replication/coordinator/write/write-machine.js',
     find: 'if (this.isOwnRetry)',
     replace: 'if (false)',
     ...MARKS,
   },
   {
     name: 'the hedge of a forwarded put has a mark beside the previous release',
-    file: 'coordinator/write/write-machine.js',
+    file: 'replication/coordinator/write/write-machine.js',
     find: 'this.task.view.oldestProtocol < FIRST_WITH_MANY_MARKS',
     replace: 'false',
     ...MARKS,
@@ -172,7 +172,7 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'in a simulation, the hedge of a forwarded put has no mark',
     rule: 'retries-stay-remembered',
-    file: 'replica/writes/new-versions.js',
+    file: 'replication/replica/writes/new-versions.js',
     find: "attempt === 'retry'",
     replace: "attempt === 'retry' && !isForwardedName(idempotencyKey)",
     checkers: ['back', 'flips', 'racing puts'],
@@ -180,7 +180,7 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'the receipt of a retry goes because time has passed',
-    file: 'repair/anti-entropy/spent-receipts.js',
+    file: 'replication/repair/anti-entropy/spent-receipts.js',
     find: 'return this.stability.isStable(',
     replace: 'return true || this.stability.isStable(',
     ...RETRIES,
@@ -197,7 +197,7 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'in a simulation, the first attempt of an operation does not read for its receipt',
     rule: 'final-timestamps',
-    file: 'coordinator/write/write-policy.js',
+    file: 'replication/coordinator/write/write-policy.js',
     find: 'holds(row[1], isKeyed)',
     replace: "holds(row[1], isKeyed) && write.attempt !== 'first'",
     checkers: ['lost update', 'early expiry', 'late expiry', 'exact value'],

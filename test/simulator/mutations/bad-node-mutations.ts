@@ -7,7 +7,7 @@ export const BAD_NODE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'no request is hedged',
     rule: 'no-single-wait',
-    file: 'coordinator/driver/driver.js',
+    file: 'replication/coordinator/driver/driver.js',
     find: "if (permit === 'later') {",
     replace: 'if (true) {',
     checkers: ['latency'],

@@ -66,7 +66,7 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
     rule: 'replace-only-seen',
     checkers: ['clocks', 'resurrection', 'siblings', 'acknowledgements', 'convergence', 'blind writes'],
     seedsMax: 5,
-    file: 'replica/writes/new-versions.js',
+    file: 'replication/replica/writes/new-versions.js',
     find: 'coordinateWrite(container, causalClock, dot, version, context)',
     replace: 'coordinateWrite(container, causalClock, dot, version, write.isBlind ? [] : context)',
   },
@@ -110,7 +110,7 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
   {
     name: 'every write is the first of its actor',
     rule: 'unique-dots',
-    file: 'replica/partition/partition-replica.js',
+    file: 'replication/replica/partition/partition-replica.js',
     find: 'counter: this.lastOwnCounter(actor) + 1',
     replace: 'counter: 1',
     checkers: ['invariant', 'minting', 'crash', 'convergence'],
@@ -119,7 +119,7 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
   {
     name: 'every start of a node writes as the same actor',
     rule: 'loss-is-noticed',
-    file: 'membership/joining/incarnation.js',
+    file: 'replication/membership/joining/incarnation.js',
     find: 'actorOf(member.number, result.grant)',
     replace: 'actorOf(member.number, 1)',
     checkers: [

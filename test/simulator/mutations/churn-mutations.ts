@@ -27,7 +27,7 @@ export const CHURN_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the time at which a value would have ended outlives the value',
     rule: 'no-resurrection',
-    file: 'replica/expiry/expiry-index.js',
+    file: 'replication/replica/expiry/expiry-index.js',
     find: '...[...obsolete].map((dueMs) => ({ dueMs, value: undefined })),',
     replace: '',
     checkers: ['remains'],

@@ -26,7 +26,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the hash of the contents misses objects that go',
     rule: 'compare-content',
-    file: 'replica/partition/partition-replica.js',
+    file: 'replication/replica/partition/partition-replica.js',
     find: 'this.content.changed(key, before, after, changed);',
     replace: 'if (after.siblings.length > 0) this.content.changed(key, before, after, changed);',
     checkers: ['contents'],
@@ -35,7 +35,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'keys that a count has not come to are counted when they change',
     rule: 'compare-content',
-    file: 'replica/partition/content-hash.js',
+    file: 'replication/replica/partition/content-hash.js',
     find: 'return lastKey !== undefined && compareKeys(key, lastKey) <= 0;',
     replace: 'return true;',
     checkers: ['contents'],
@@ -45,7 +45,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'contents are compared that reflect more than the clock',
     rule: 'compare-content',
-    file: 'replica/partition/content-hash.js',
+    file: 'replication/replica/partition/content-hash.js',
     find: '!isSubset(this.ahead, causalClock)',
     replace: 'false',
     checkers: ['contents'],
@@ -55,7 +55,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'contents are not compared where clocks are equal',
     rule: 'compare-content',
-    file: 'repair/anti-entropy/content-checks.js',
+    file: 'replication/repair/anti-entropy/content-checks.js',
     find: 'compared(peer, partition, isSame) {',
     replace: 'compared(peer, partition, isSame) { isSame = true;',
     checkers: ['contents', 'clocks', 'convergence'],
@@ -65,7 +65,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'what differs under equal clocks is merged as usual',
     rule: 'compare-content',
-    file: 'repair/anti-entropy/sync-session.js',
+    file: 'replication/repair/anti-entropy/sync-session.js',
     find: 'await new ContentRepair(this.deps, view, peer, partition).run();',
     replace: 'await new PartitionPull(this.deps, view, peer, partition, this.pulled).compare();',
     checkers: ['clocks', 'acknowledged writes'],
@@ -95,7 +95,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a damaged record is restored from those of the other owners that answer',
     rule: 'catch-up-after-loss',
-    file: 'recovery/damage-repair.js',
+    file: 'replication/recovery/damage-repair.js',
     find: "if (queried.some((member) => !isUp(member) || this.silent.has(member.id)))\n            return ['silent'];\n        return Promise.all(queried.map(",
     replace: 'return Promise.all(queried.filter(isUp).map(',
     checkers: ['contents', 'clocks', 'acknowledged writes', 'convergence'],
@@ -105,7 +105,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a damaged record is restored without what no node can tell at the moment',
     rule: 'loss-is-noticed',
-    file: 'recovery/damage-repair.js',
+    file: 'replication/recovery/damage-repair.js',
     find: '!covers(all, lost) && !this.isOverdue(damaged)',
     replace: 'false',
     checkers: ['contents', 'clocks', 'acknowledged writes', 'convergence'],
@@ -115,7 +115,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   {
     name: "a node that is down is passed over without an operator's word when a damaged record is restored",
     rule: 'catch-up-after-loss',
-    file: 'recovery/damage-repair.js',
+    file: 'replication/recovery/damage-repair.js',
     find: '(isUp(member) || !this.isDeclaredLost(member))',
     replace: 'isUp(member)',
     checkers: ['contents', 'clocks', 'acknowledged writes', 'convergence'],
@@ -125,7 +125,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a damaged record is restored from the other owners alone',
     rule: 'hints-never-expire',
-    file: 'recovery/damage-repair.js',
+    file: 'replication/recovery/damage-repair.js',
     find: '[this.ownHints(damaged), ...hints, ...again]',
     replace: 'replies',
     checkers: ['contents', 'clocks', 'acknowledged writes', 'convergence'],
@@ -135,7 +135,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'damaged records are not restored',
     rule: 'loss-is-noticed',
-    file: 'repair/anti-entropy/anti-entropy.js',
+    file: 'replication/repair/anti-entropy/anti-entropy.js',
     find: 'await recovery.restoreDamaged();',
     replace: '',
     checkers: ['damage', 'convergence', 'liveness'],

@@ -63,9 +63,9 @@ export const CONTEXT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a read returns all gaps of one owner',
     rule: 'short-contexts',
-    file: 'coordinator/read/read-machine.js',
+    file: 'replication/coordinator/read/read-machine.js',
     find: 'runCount(context) > context.length + GAPS_MAX',
     replace: 'false',
-    test: 'src/coordinator/read/read-machine.test.ts',
+    test: 'src/replication/coordinator/read/read-machine.test.ts',
   },
 ];

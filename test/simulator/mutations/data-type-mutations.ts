@@ -101,7 +101,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a deleted key leaves a sum that has grown since as it was',
     rule: 'crdt-counts-once',
-    file: 'replica/writes/crdt-operations.js',
+    file: 'replication/replica/writes/crdt-operations.js',
     find: 'if (states.length === 0)',
     replace: '',
     checkers: ['data types'],
@@ -152,7 +152,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a fold drops the receipts of duplicates without subtracting them',
     rule: 'drop-on-proof',
-    file: 'replica/expiry/receipt-limits.js',
+    file: 'replication/replica/expiry/receipt-limits.js',
     find: 'fold.covered, [fold.version]',
     replace: 'fold.covered, []',
     checkers: ['data types'],
@@ -162,7 +162,7 @@ export const DATA_TYPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the receipts of duplicate increments stay for ever',
     rule: 'drop-on-proof',
-    file: 'replica/expiry/receipt-limits.js',
+    file: 'replication/replica/expiry/receipt-limits.js',
     find: 'if (areMany(final))',
     replace: 'if (false)',
     checkers: ['receipts'],

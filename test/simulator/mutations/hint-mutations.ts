@@ -15,7 +15,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'hints are forgotten when a process ends',
     rule: 'durable-hints',
-    file: 'replica/hints/hint-store.js',
+    file: 'replication/replica/hints/hint-store.js',
     find: '        this.load();',
     replace: '',
     checkers: ['remains', 'hints', 'acknowledged writes', 'shown values'],
@@ -25,7 +25,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'where there is no room the oldest hints go',
     rule: 'hints-never-expire',
-    file: 'replica/hints/hint-store.js',
+    file: 'replication/replica/hints/hint-store.js',
     find: `            this.rejected++;
             return undefined;`,
     replace: `            for (const [other, { entries }] of [...this.targets])
@@ -37,7 +37,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'hints expire',
     rule: 'hints-never-expire',
-    file: 'replica/hints/hint-store.js',
+    file: 'replication/replica/hints/hint-store.js',
     find: `    totals() {
 `,
     replace: `    totals() {
@@ -52,7 +52,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a merge overwrites what the hint held',
     rule: 'hints-list-dots',
-    file: 'replica/hints/hint-store.js',
+    file: 'replication/replica/hints/hint-store.js',
     find: 'before === undefined ? writes : mergeHinted(before, writes)',
     replace: 'writes',
     checkers: ['copies', 'retirement', 'hints', 'acknowledged writes', 'shown values', 'convergence'],
@@ -72,7 +72,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a fallback fills from what it has ever minted',
     rule: 'hints-list-dots',
-    file: 'replica/hints/fallback.js',
+    file: 'replication/replica/hints/fallback.js',
     find: 'dot, before, EMPTY_DOTS',
     replace: 'dot, before, dot.counter === 1 ? [] : [{ actor, runs: [1, dot.counter - 1] }]',
     checkers: ['hints', 'acknowledged writes', 'shown values', 'clocks', 'contexts', 'strict quorum'],
@@ -82,15 +82,15 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a fallback fills from its writes that were delivered',
     rule: 'hints-list-dots',
-    file: 'replica/hints/fallback.js',
+    file: 'replication/replica/hints/fallback.js',
     find: 'known?.removed === this.deps.hints.removedIn(partition)',
     replace: 'known !== undefined',
-    test: 'src/replica/changing-owners.slow.test.ts',
+    test: 'src/replication/replica/changing-owners.slow.test.ts',
   },
   {
     name: 'a pruned hint forgets what its writes have replaced',
     rule: 'hints-list-dots',
-    file: 'replica/hints/hint-store.js',
+    file: 'replication/replica/hints/hint-store.js',
     find: 'this.rewrite(hint, shorter);',
     replace: 'this.rewrite(hint, { dots: shorter.dots, container: { ...hint.container, context: shorter.dots } });',
     checkers: ['copies'],
@@ -118,18 +118,18 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a hint takes a delta without the writes that it replaces',
     rule: 'crdt-counts-once',
-    file: 'replica/hints/hint-store.js',
+    file: 'replication/replica/hints/hint-store.js',
     find: ' && canMergeDelta(delta, dots, context)',
     replace: '',
-    test: 'src/replica/hints/fallback.test.ts',
+    test: 'src/replication/replica/hints/fallback.test.ts',
   },
   {
     name: 'the deltas of hints are forgotten when a process ends',
     rule: 'durable-hints',
-    file: 'replica/hints/hint-records.js',
+    file: 'replication/replica/hints/hint-records.js',
     find: 'this.store.visitMeta(DELTAS,',
     replace: "this.store.visitMeta('none/',",
-    test: 'src/replica/hints/hint-store.test.ts',
+    test: 'src/replication/replica/hints/hint-store.test.ts',
   },
   {
     name: 'a fallback counts as an owner',
@@ -154,7 +154,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a strict write takes fallbacks too',
     rule: 'fallback-is-no-owner',
-    file: 'coordinator/routing/request-plan.js',
+    file: 'replication/coordinator/routing/request-plan.js',
     find: '!this.isSloppy || missed.length === 0',
     replace: 'missed.length === 0',
     checkers: ['quorums'],
@@ -164,7 +164,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'hints for who was away are never delivered',
     rule: 'durable-hints',
-    file: 'repair/hinted-handoff/hinted-handoff.js',
+    file: 'replication/repair/hinted-handoff/hinted-handoff.js',
     find: 'target.notBeforeMs = nowMs + START_SPREAD_MS * random.next();',
     replace: 'target.notBeforeMs = Number.POSITIVE_INFINITY;',
     checkers: ['hints'],
@@ -174,7 +174,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a hint is deleted though its delivery failed',
     rule: 'hint-until-durable',
-    file: 'repair/hinted-handoff/hinted-handoff.js',
+    file: 'replication/repair/hinted-handoff/hinted-handoff.js',
     find: 'if ((await Promise.all(sent)).some((failure) => failure !== undefined))',
     replace: 'if ((await Promise.all(sent)).length === 0)',
     checkers: ['copies', 'hints', 'acknowledged writes', 'convergence'],
@@ -184,7 +184,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: "a hint is deleted before the target's acknowledgement",
     rule: 'hint-until-durable',
-    file: 'repair/hinted-handoff/hinted-handoff.js',
+    file: 'replication/repair/hinted-handoff/hinted-handoff.js',
     find: 'if ((await Promise.all(sent)).some((failure) => failure !== undefined))',
     replace: 'if (hints.delivered(hint) && (await Promise.all(sent)).some((failure) => failure !== undefined))',
     checkers: ['copies', 'hints', 'acknowledged writes', 'convergence'],
@@ -194,7 +194,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a hint is deleted though it has changed since it was sent',
     rule: 'hint-until-durable',
-    file: 'replica/hints/hint-store.js',
+    file: 'replication/replica/hints/hint-store.js',
     find: '|| entry.sequence !== sequence',
     replace: '',
     checkers: ['hints', 'acknowledged writes', 'convergence'],
@@ -204,7 +204,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: "a delivery adds only the siblings' dots to the clock",
     rule: 'hints-list-dots',
-    file: 'repair/hinted-handoff/hinted-handoff.js',
+    file: 'replication/repair/hinted-handoff/hinted-handoff.js',
     find: 'const dots of piecesOf(hint.dots)',
     replace: 'const dots of [[]]',
     checkers: ['copies', 'hints', 'convergence'],
@@ -214,7 +214,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: "a fallback's counter goes with the hint",
     rule: 'hints-list-dots',
-    file: 'replica/hints/fallback.js',
+    file: 'replication/replica/hints/fallback.js',
     find: 'const dot = this.nextDot(partition, actor);',
     replace: `this.storedCounter = () => undefined;
         if (hints.mergedHint(key) === undefined) replicas.of(partition).ownDots.lastOutsideClock = undefined;
@@ -226,7 +226,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a hint is acknowledged before its flush',
     rule: 'ack-after-flush',
-    file: 'replica/hints/hint-messages.js',
+    file: 'replication/replica/hints/hint-messages.js',
     find: 'const flush = sequence === 0 ? undefined : store.durable(sequence, replicas.ownership.durability(hint.epoch));',
     replace: 'const flush = undefined;',
     checkers: ['copies', 'acknowledged writes', 'hints'],
@@ -236,7 +236,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an owner that did not acknowledge a write in time gets no hint',
     rule: 'hint-for-slow-owner',
-    file: 'coordinator/write/replication-machine.js',
+    file: 'replication/coordinator/write/replication-machine.js',
     find: 'if (unserved.length === 0)',
     replace: 'if (true)',
     checkers: ['hints', 'convergence'],
@@ -246,7 +246,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a fallback shows what its hints hold before their flush',
     rule: 'reply-after-flush',
-    file: 'replica/hints/hint-messages.js',
+    file: 'replication/replica/hints/hint-messages.js',
     find: 'if (hint !== undefined && hint.sequence !== 0)',
     replace: 'if (false)',
     checkers: ['shown values', 'acknowledged writes'],
@@ -256,7 +256,7 @@ export const HINT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a fallback that coordinates a read takes its own hints before their flush',
     rule: 'reply-after-flush',
-    file: 'coordinator/read/read-channels.js',
+    file: 'replication/coordinator/read/read-channels.js',
     find: 'if (sequence === 0)',
     replace: 'if (true)',
     checkers: ['shown values', 'acknowledged writes'],

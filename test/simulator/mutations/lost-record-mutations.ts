@@ -122,7 +122,7 @@ export const LOST_RECORD_MUTATIONS: readonly Mutation[] = [
   {
     name: 'only the first page of a full comparison is verified',
     rule: 'loss-is-noticed',
-    file: 'repair/anti-entropy/messages/compare.js',
+    file: 'replication/repair/anti-entropy/messages/compare.js',
     find: 'store.lostKeys.verifyRange(partition, request.from, after, isLast ? undefined : last);',
     replace: '{}',
     test: LOST_RECORDS,
@@ -130,7 +130,7 @@ export const LOST_RECORD_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a lost record is forgotten without asking the other owners for its key',
     rule: 'loss-is-noticed',
-    file: 'recovery/lost-key-search.js',
+    file: 'replication/recovery/lost-key-search.js',
     find: 'others.length === 0',
     replace: 'true',
     test: LOST_RECORDS,

@@ -15,7 +15,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'who lost its folder is served before it has caught up',
     rule: 'catch-up-after-loss',
-    file: 'membership/joining/catch-up.js',
+    file: 'replication/membership/joining/catch-up.js',
     find: 'return (all && !closed.includes(partition)) || lost.includes(partition);',
     replace: 'return false;',
     checkers: ['siblings', 'strict quorum', 'monotonic reads', 'acknowledgements', 'contexts'],
@@ -25,7 +25,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a node answers reads before it knows its grant',
     rule: 'catch-up-after-loss',
-    file: 'membership/serving-state.js',
+    file: 'replication/membership/serving-state.js',
     find: 'return this.ownActor !== undefined || this.provisional;',
     replace: 'return true;',
     checkers: ['strict quorum'],
@@ -35,7 +35,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a node writes under the grant of an earlier start until it has its own',
     rule: 'loss-is-noticed',
-    file: 'membership/membership.js',
+    file: 'replication/membership/membership.js',
     find: 'this.setView(state);',
     replace: `this.setView(state);
         const { number = 0, grant = 0 } = state.members.find(({ id }) => id === this.options.self) ?? {};
@@ -58,7 +58,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a start is announced before the folder knows it',
     rule: 'loss-is-noticed',
-    file: 'membership/joining/data-folder.js',
+    file: 'replication/membership/joining/data-folder.js',
     find: '[...earlier.slice(0, 1), ...earlier.slice(1).slice(2 - ATTEMPTS_MAX), start]',
     replace: 'earlier',
     checkers: ['lost folders'],
@@ -86,7 +86,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the second process of a node takes the place of the first',
     rule: 'cluster-identity',
-    file: 'rpc/transport/handshake.js',
+    file: 'platform/rpc/transport/handshake.js',
     find: 'if (there === undefined || Buffer.compare(there.runId, runId) === 0)',
     replace: 'if (true)',
     checkers: ['guests'],
@@ -116,7 +116,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'zones are not looked at when owners are chosen',
     rule: 'owner-spread',
-    file: 'membership/joining/join-cluster.js',
+    file: 'replication/membership/joining/join-cluster.js',
     find: '...locationOf({ ...member, machine }) }',
     replace: "...locationOf({ ...member, machine }), zone: '' }",
     checkers: ['placement', 'convergence'],
@@ -126,7 +126,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'machines are not looked at when owners are chosen',
     rule: 'owner-spread',
-    file: 'membership/joining/join-cluster.js',
+    file: 'replication/membership/joining/join-cluster.js',
     find: '...locationOf({ ...member, machine }) }',
     replace: '...locationOf({ ...member, machine }), machine: member.id }',
     checkers: ['placement'],

@@ -15,7 +15,7 @@ const SIMULATOR = new URL('test/simulator/', DIST).href;
 /** What judges is not what is judged: but for its machines, the simulator uses these parts of the unbroken product. */
 const JUDGED_WITH = ['causality', 'versions', 'crdt', 'idempotency', 'contexts', 'races', 'reduction']
   .map((folder) => `${PRODUCT}core/${folder}/`)
-  .concat(`${PRODUCT}system/token-mac.js`);
+  .concat(`${PRODUCT}platform/system/token-mac.js`);
 const MACHINE = new URL('world/machine.js', SIMULATOR).href;
 const PARAMETER = '?mutant=';
 

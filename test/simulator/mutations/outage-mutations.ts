@@ -12,7 +12,7 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'fallbacks end the read before a write, although an owner is up',
     rule: 'read-before-write',
-    file: 'coordinator/write/summary-read.js',
+    file: 'replication/coordinator/write/summary-read.js',
     find: ' || this.awaitsOwner()',
     replace: '',
     test: WITHOUT_MAJORITY,
@@ -20,7 +20,7 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a delete that has read no owner is acknowledged',
     rule: 'read-before-write',
-    file: 'coordinator/write/write-policy.js',
+    file: 'replication/coordinator/write/write-policy.js',
     find: 'holds(row[2], isKeyed)',
     replace: 'false',
     test: WITHOUT_MAJORITY,
@@ -28,7 +28,7 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the first attempt of a put only adds a sibling without a majority',
     rule: 'idempotent-retries',
-    file: 'coordinator/write/eventual-writes.js',
+    file: 'replication/coordinator/write/eventual-writes.js',
     find: 'ageMs === 0',
     replace: 'false',
     test: WITHOUT_MAJORITY,
@@ -36,7 +36,7 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a put without an age passes for a first attempt',
     rule: 'idempotent-retries',
-    file: 'coordinator/write/eventual-writes.js',
+    file: 'replication/coordinator/write/eventual-writes.js',
     find: 'ageMs === 0',
     replace: '!ageMs',
     test: WITHOUT_MAJORITY,
@@ -44,7 +44,7 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an owner that may be behind applies an operation at once',
     rule: 'current-key-first',
-    file: 'coordinator/write/key-refresh.js',
+    file: 'replication/coordinator/write/key-refresh.js',
     find: 'return mayBeBehind(deps, message)',
     replace: 'return false',
     test: STALE_COORDINATOR,
@@ -52,7 +52,7 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an owner counts as current as soon as it hears the others again',
     rule: 'current-key-first',
-    file: 'coordinator/write/key-refresh.js',
+    file: 'replication/coordinator/write/key-refresh.js',
     find: ' && hasSynced && latestSync.startedMs >= heardSinceMs',
     replace: '',
     test: STALE_COORDINATOR,
@@ -60,7 +60,7 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an owner rejects a write for a type whose delete it has missed',
     rule: 'current-key-first',
-    file: 'coordinator/write/key-refresh.js',
+    file: 'replication/coordinator/write/key-refresh.js',
     find: "error.code === 'wrong-type'",
     replace: 'false',
     test: STALE_COORDINATOR,
@@ -68,7 +68,7 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the retry of an addition does not read for its receipt',
     rule: 'idempotent-retries',
-    file: 'coordinator/write/write-policy.js',
+    file: 'replication/coordinator/write/write-policy.js',
     find: 'holds(row[1], isKeyed)',
     replace: 'false',
     test: STALE_COORDINATOR,
@@ -100,7 +100,7 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: "a removal applies its bucket's ttl",
     rule: 'removals-keep-expiry',
-    file: 'coordinator/write/eventual-writes.js',
+    file: 'replication/coordinator/write/eventual-writes.js',
     find: 'onlyRemoves(change.operation)',
     replace: 'false',
     test: STALE_COORDINATOR,
@@ -156,7 +156,7 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'retained expired values count for a quota',
     rule: 'quota-counts-data',
-    file: 'replica/writes/quotas.js',
+    file: 'replication/replica/writes/quotas.js',
     find: ' - this.deps.expiredBytesOf(partition, bucket)',
     replace: '',
     test: RETAINED_DATA,
@@ -164,7 +164,7 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'retained keys wait for their next retry after an outage',
     rule: 'drop-on-proof',
-    file: 'replica/expiry/expiry.js',
+    file: 'replication/replica/expiry/expiry.js',
     find: ' || this.deps.outageEnd.poll(untilMs, keysMax)',
     replace: '',
     test: RETAINED_DATA,

@@ -28,7 +28,7 @@ export const OWNERSHIP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an owner serves requests from whatever view',
     rule: 'epoch-check',
-    file: 'replica/ownership.js',
+    file: 'replication/replica/ownership.js',
     find: 'if (epoch < since && epoch < (this.previousStage(partition)?.since ?? since)) {',
     replace: 'if (false) {',
     checkers: LOSSES,
@@ -48,7 +48,7 @@ export const OWNERSHIP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'old and new owners count as one set',
     rule: 'staged-handover',
-    file: 'coordinator/write/store-here.js',
+    file: 'replication/coordinator/write/store-here.js',
     find: 'others.length === 0 ? requirements : [...requirements, ...requirementsOf(quorum, others, zone)]',
     replace: 'requirementsOf(quorum, plan.owners, zone)',
     checkers: LOSSES,
@@ -58,7 +58,7 @@ export const OWNERSHIP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a new owner forgets what it has written as a fallback',
     rule: 'loss-is-noticed',
-    file: 'replica/partition/own-dots.js',
+    file: 'replication/replica/partition/own-dots.js',
     find: 'return lastOutsideClock?.actor === actor ? Math.max(inClock, lastOutsideClock.counter) : inClock;',
     replace: 'return inClock;',
     checkers: ['contents', 'minting', 'lost folders', ...LOSSES],

@@ -70,7 +70,7 @@ export const PAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'replaced pages count for the quota',
     rule: 'bounded-garbage',
-    file: 'replica/writes/quotas.js',
+    file: 'replication/replica/writes/quotas.js',
     find: 'localBytes += this.bytesOf(partition, bucket);',
     replace: `localBytes += this.deps.store.scan(partition, undefined, Infinity)
       .reduce((sum, { key, object }) => sum + (key.includes(bucket) ? (object?.length ?? 0) : 0), 0);`,

@@ -16,7 +16,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a new node does not follow the hybrid clocks of most members',
     rule: 'monotonic-timestamps',
-    file: 'replica/hybrid-clock.js',
+    file: 'replication/replica/hybrid-clock.js',
     find: 'this.followMajority();',
     replace: ';',
     test: 'test/integration/linearizable/time-set-back.test.ts',
@@ -24,7 +24,7 @@ export const PAXOS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a hybrid clock that is ahead never reaches the floor of its acceptor',
     rule: 'acceptor-recovery',
-    file: 'replica/hybrid-clock.js',
+    file: 'replication/replica/hybrid-clock.js',
     find: '!this.isAhead ||',
     replace: 'true ||',
     test: 'test/integration/linearizable/time-set-back.test.ts',

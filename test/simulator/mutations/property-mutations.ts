@@ -2,7 +2,7 @@ import type { Mutation } from './mutation.ts';
 
 const SYNC = {
   rule: 'current-view-first',
-  file: 'membership/property-sync.js',
+  file: 'replication/membership/property-sync.js',
   test: 'test/integration/membership/property-sync.test.ts',
 };
 
@@ -44,21 +44,21 @@ export const PROPERTY_MUTATIONS: readonly Mutation[] = [
   {
     ...SYNC,
     name: 'a request whose timer fires early begins under unconfirmed properties',
-    file: 'coordinator/outdated-view.js',
+    file: 'replication/coordinator/outdated-view.js',
     find: '!isCurrent || ',
     replace: '',
   },
   {
     ...STRICT,
     name: 'a write counts fallbacks in a strict bucket',
-    file: 'coordinator/write/eventual-writes.js',
+    file: 'replication/coordinator/write/eventual-writes.js',
     find: 'isSloppyBucket(view.state, bucket)',
     replace: 'true',
   },
   {
     ...STRICT,
     name: 'a read counts fallbacks in a strict bucket',
-    file: 'coordinator/read/eventual-reads.js',
+    file: 'replication/coordinator/read/eventual-reads.js',
     find: 'isSloppyBucket(target.view.state, request.bucket)',
     replace: 'true',
   },

@@ -25,7 +25,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a blind write gets its timestamp after its read',
     rule: 'read-before-write',
-    file: 'coordinator/write/write-machine.js',
+    file: 'replication/coordinator/write/write-machine.js',
     find: 'withSummary(task, summary, ',
     replace: 'withSummary(task, { ...summary, timestamp: undefined }, ',
     checkers: ['lost'],
@@ -35,7 +35,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a put with w=1 reads one owner, and counts as checked',
     rule: 'read-before-write',
-    file: 'coordinator/write/summary-read.js',
+    file: 'replication/coordinator/write/summary-read.js',
     find: 'LOCAL_MAJORITY : MAJORITY',
     replace: 'LOCAL_MAJORITY : { ...MAJORITY, total: level }',
     checkers: ['lost', 'empty'],
@@ -45,7 +45,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an owner reads its own copy again after the others have replied',
     rule: 'read-before-write',
-    file: 'coordinator/write/write-machine.js',
+    file: 'replication/coordinator/write/write-machine.js',
     find: 'const { summary, wanted: majority } = read;',
     replace: `const { self } = this.queries;
         if (view.owns(self, write.partition)) read.replied(self, this.queries.summaries.of(read.message.request));
@@ -57,7 +57,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a keyed write does not read a second time',
     rule: 'idempotent-retries',
-    file: 'coordinator/write/write-machine.js',
+    file: 'replication/coordinator/write/write-machine.js',
     find: '(policy.mayBeRetry || policy.readsForReceipt) && majority.total > 1',
     replace: 'false',
     checkers: ['lost'],
@@ -67,7 +67,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a put counts as checked without a majority',
     rule: 'read-before-write',
-    file: 'coordinator/write/write-machine.js',
+    file: 'replication/coordinator/write/write-machine.js',
     find: 'timestamp }, undefined)',
     replace: 'timestamp }, ALL_ZONES)',
     checkers: ['lost', 'empty'],
@@ -77,7 +77,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a keyed put replaces values without a majority',
     rule: 'idempotent-retries',
-    file: 'coordinator/write/read-before-write.js',
+    file: 'replication/coordinator/write/read-before-write.js',
     find: 'isRanked && majorityZone === undefined && write.idempotencyKey !== undefined',
     replace: 'false',
     checkers: ['lost'],
@@ -138,7 +138,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a keyed write with a context ranks by its timestamp',
     rule: 'ranked-races',
-    file: 'coordinator/write/read-before-write.js',
+    file: 'replication/coordinator/write/read-before-write.js',
     find: "idempotencyKey === undefined || isLww || change.kind === 'operate'",
     replace: 'true',
     checkers: ['back'],
@@ -189,7 +189,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'each owner gives a forwarded write a new timestamp',
     rule: 'hedge-same-write',
-    file: 'coordinator/write/store-handler.js',
+    file: 'replication/coordinator/write/store-handler.js',
     find: "{ kind: 'store', write, mode,",
     replace: "{ kind: 'store', write: { ...write, timestamp: undefined }, mode,",
     checkers: ['lost', 'back', 'flips', 'empty'],
@@ -199,7 +199,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the receipt of a forwarded put is spent by time alone',
     rule: 'drop-on-proof',
-    file: 'repair/anti-entropy/spent-receipts.js',
+    file: 'replication/repair/anti-entropy/spent-receipts.js',
     find: '!this.stability.hasWritesUntil(partition, last.timedOutMs)',
     replace: 'false',
     checkers: ['twice', 'back'],
@@ -209,7 +209,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a forwarded put has no name',
     rule: 'hedge-same-write',
-    file: 'coordinator/write/write-machine.js',
+    file: 'replication/coordinator/write/write-machine.js',
     find: 'write.idempotencyKey === undefined && policy.isRanked',
     replace: 'false',
     checkers: ['twice', 'back'],

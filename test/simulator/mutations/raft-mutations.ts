@@ -5,7 +5,7 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'Raft sends before what it promises is flushed',
     rule: 'persist-before-send',
-    file: 'membership/raft-group/metadata-group.js',
+    file: 'replication/membership/raft-group/metadata-group.js',
     find: 'if (ready.mustFlush)',
     replace: 'if (false)',
     checkers: ['lost folders', 'raft', 'invariant', 'crash', 'liveness', 'metadata'],
@@ -83,7 +83,7 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'metadata is read from memory without asking a quorum',
     rule: 'no-leases',
-    file: 'membership/membership.js',
+    file: 'replication/membership/membership.js',
     find: 'return this.metadata?.refresh(timeoutMs) ?? Promise.resolve(false);',
     replace: 'return Promise.resolve(true);',
     checkers: ['metadata'],

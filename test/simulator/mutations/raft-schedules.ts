@@ -1,4 +1,4 @@
-import { messageOf } from '../../../src/contracts/errors.ts';
+import { messageOf } from '../../../src/platform/contracts/errors.ts';
 import { type ChaosStep, RaftChaos } from '../../support/raft/raft-chaos.ts';
 import type { Violation } from '../simulation.ts';
 import { Dice } from '../world/chance.ts';

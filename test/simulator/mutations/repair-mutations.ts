@@ -14,7 +14,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'owners never exchange their clocks',
     rule: 'replicas-converge',
-    file: 'repair/anti-entropy/sync-session.js',
+    file: 'replication/repair/anti-entropy/sync-session.js',
     find: 'if (common.length === 0)',
     replace: 'if (common.length >= 0)',
     // New owners get what they lack by exchanges, too.
@@ -24,7 +24,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'owners that once had the same are not compared again',
     rule: 'replicas-converge',
-    file: 'repair/anti-entropy/in-sync-peers.js',
+    file: 'replication/repair/anti-entropy/in-sync-peers.js',
     find: 'a.sequence === b.sequence',
     replace: 'a.sequence <= b.sequence',
     checkers: ['remains', 'convergence', 'moves'],
@@ -33,7 +33,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an exchange is taken in without a look at what the other clock covers',
     rule: 'no-resurrection',
-    file: 'replica/partition/replica-sync.js',
+    file: 'replication/replica/partition/replica-sync.js',
     find: 'fillForKey(theirs, theirClock, mine, dots), dots',
     replace: 'fillForKey(theirs, [], mine, dots), dots',
     checkers: ['contents', 'convergence', 'acknowledgements', 'clocks'],
@@ -42,7 +42,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an exchange leaves out keys of which nothing is left',
     rule: 'replicas-converge',
-    file: 'repair/anti-entropy/messages/missing.js',
+    file: 'replication/repair/anti-entropy/messages/missing.js',
     find: 'yield { key, dots, object: copy.bytesOf(key) };',
     replace: 'if (copy.bytesOf(key) !== undefined) yield { key, dots, object: copy.bytesOf(key) };',
     checkers: ['convergence'],
@@ -52,7 +52,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a dot whose key was forgotten is passed over',
     rule: 'clock-matches-data',
-    file: 'replica/partition/dot-log.js',
+    file: 'replication/replica/partition/dot-log.js',
     find: 'if (key === undefined)\n            return undefined;',
     replace: 'if (key === undefined)\n            continue;',
     // A new owner never has all of its partition, then.
@@ -62,7 +62,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a full comparison leaves out what the other owner does not have',
     rule: 'compare-every-key',
-    file: 'repair/anti-entropy/partition-pull.js',
+    file: 'replication/repair/anti-entropy/partition-pull.js',
     find: 'if (!there.has(key))',
     replace: 'if (false)',
     checkers: ['contents', 'convergence', 'acknowledgements', 'clocks'],
@@ -72,7 +72,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a full comparison goes on with a later life of the other owner',
     rule: 'sync-within-one-run',
-    file: 'repair/anti-entropy/partition-pull.js',
+    file: 'replication/repair/anti-entropy/partition-pull.js',
     find: 'if (page === undefined || page.runId !== first.runId)',
     replace: 'if (page === undefined)',
     checkers: ['contents', 'clocks', 'acknowledgements', 'acknowledged writes', 'strict quorum', 'convergence'],
@@ -82,7 +82,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a full comparison brings a value without what that has overwritten',
     rule: 'adopt-clock-last',
-    file: 'replica/partition/replica-sync.js',
+    file: 'replication/replica/partition/replica-sync.js',
     find: 'const isNew = ',
     replace: 'const isNew = false && ',
     checkers: ['contents', 'clocks', 'convergence', 'resurrection', 'siblings'],
@@ -92,7 +92,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a clock is shown without its deferred dots',
     rule: 'deferred-dots',
-    file: 'repair/anti-entropy/messages/sync.js',
+    file: 'replication/repair/anti-entropy/messages/sync.js',
     find: '!replicas.of(partition).deferredDots.exist',
     replace: 'true',
     test: 'test/integration/repair/interrupted-comparison.test.ts',
@@ -108,7 +108,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a deferred dot is in neither the clock nor the context of its key',
     rule: 'deferred-dots',
-    file: 'replica/partition/deferred-dots.js',
+    file: 'replication/replica/partition/deferred-dots.js',
     find: 'addDots(container.context, deferred)',
     replace: 'container.context',
     test: 'test/integration/repair/interrupted-comparison.test.ts',
@@ -116,7 +116,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the deletes of an interrupted comparison are offered to no other owner',
     rule: 'replicas-converge',
-    file: 'replica/partition/replica-sync.js',
+    file: 'replication/replica/partition/replica-sync.js',
     find: 'mine.siblings.some(isDeleted)',
     replace: 'false',
     test: 'test/integration/repair/interrupted-comparison.test.ts',
@@ -124,15 +124,15 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a full comparison takes in the clock after its first piece',
     rule: 'adopt-clock-last',
-    file: 'repair/anti-entropy/partition-pull.js',
+    file: 'replication/repair/anti-entropy/partition-pull.js',
     find: 'comparison.lastKey = bound;',
     replace: '{ comparison.lastKey = bound; this.replica.sync.mergeClock(comparison.startClock); }',
-    test: 'src/repair/anti-entropy/partition-pull.slow.test.ts',
+    test: 'src/replication/repair/anti-entropy/partition-pull.slow.test.ts',
   },
   {
     name: 'a full comparison takes in the clock of its last piece',
     rule: 'adopt-clock-last',
-    file: 'repair/anti-entropy/partition-pull.js',
+    file: 'replication/repair/anti-entropy/partition-pull.js',
     find: 'this.replica.sync.mergeClock(first.causalClock);',
     replace: 'this.replica.sync.mergeClock((await this.requestCompare(undefined)).causalClock);',
     checkers: ['contents', 'clocks', 'acknowledgements', 'convergence', 'acknowledged writes', 'strict quorum'],
@@ -142,7 +142,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'late copies come back to keys that a full comparison has passed',
     rule: 'adopt-clock-last',
-    file: 'replica/partition/replica-sync.js',
+    file: 'replication/replica/partition/replica-sync.js',
     find: 'comparison !== undefined && hasScanned(comparison, key)',
     replace: 'false',
     checkers: ['contents', 'convergence', 'resurrection', 'acknowledgements', 'siblings'],
@@ -152,7 +152,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a full comparison leaves out keys that have a context and no value',
     rule: 'compare-every-key',
-    file: 'repair/anti-entropy/partition-pull.js',
+    file: 'replication/repair/anti-entropy/partition-pull.js',
     find: 'for (const { key, dots, theirs, bytes } of keys) {',
     replace:
       'for (const { key, dots, theirs, bytes } of keys) {\n            if (dots.length === 0 && theirs.siblings.length === 0) continue;',
@@ -163,7 +163,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a full comparison leaves out what contexts say beyond the clock',
     rule: 'compare-every-key',
-    file: 'repair/anti-entropy/partition-pull.js',
+    file: 'replication/repair/anti-entropy/partition-pull.js',
     find: 'theirs, theirClock, dots);',
     replace: 'dots.length === 0 ? { ...theirs, context: [] } : theirs, theirClock, dots);',
     checkers: ['contents', 'convergence', 'resurrection', 'acknowledgements', 'siblings'],
@@ -173,7 +173,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a full comparison leaves out versions that the other owner lacks',
     rule: 'compare-every-key',
-    file: 'repair/anti-entropy/messages/compare.js',
+    file: 'replication/repair/anti-entropy/messages/compare.js',
     find: "const seen = mode === 'all versions' ? undefined : replica.sync.peer(request.from).theirs;",
     replace: 'const seen = causalClock;',
     checkers: ['contents', 'convergence', 'clocks'],
@@ -196,7 +196,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a stored context is dropped before the clock has it',
     rule: 'no-resurrection',
-    file: 'replica/partition/stored-contexts.js',
+    file: 'replication/replica/partition/stored-contexts.js',
     find: 'const stripped = strip(stored, replica.causalClock);',
     replace: 'const stripped = strip(stored, stored.context);',
     checkers: ['clocks', 'resurrection', 'siblings', 'acknowledgements', 'convergence'],
@@ -206,7 +206,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'stored contexts are never stripped again',
     rule: 'no-resurrection',
-    file: 'repair/anti-entropy/anti-entropy.js',
+    file: 'replication/repair/anti-entropy/anti-entropy.js',
     find: 'this.strip(partition, endMs)',
     replace: 'undefined',
     checkers: ['remains'],
@@ -215,15 +215,15 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
   {
     name: 'contexts stay pinned after the last piece of a full comparison',
     rule: 'no-resurrection',
-    file: 'repair/anti-entropy/messages/compare.js',
+    file: 'replication/repair/anti-entropy/messages/compare.js',
     find: 'replica.contexts.unpin(request.from)',
     replace: 'undefined',
-    test: 'src/repair/anti-entropy/sync-handlers.test.ts',
+    test: 'src/replication/repair/anti-entropy/sync-handlers.test.ts',
   },
   {
     name: 'a key of which nothing is left keeps an empty record',
     rule: 'no-resurrection',
-    file: 'replica/partition/stored-containers.js',
+    file: 'replication/replica/partition/stored-containers.js',
     find: 'isEmptyContainer(after) ? undefined : encodeContainer(after)',
     replace: 'encodeContainer(after)',
     checkers: ['remains'],

@@ -5,7 +5,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a write is acknowledged by w - 1 owners',
     rule: 'quorums-intersect',
-    file: 'coordinator/write/store-here.js',
+    file: 'replication/coordinator/write/store-here.js',
     find: 'const requirements = plan.requirementsOf(quorum, zone);',
     replace:
       'const requirements = plan.requirementsOf(quorum, zone).map(({ of, total }) => ({ of, total: Math.max(1, total - 1), owners: 0 }));',
@@ -15,7 +15,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a read is answered by r - 1 owners',
     rule: 'quorums-intersect',
-    file: 'coordinator/read/eventual-reads.js',
+    file: 'replication/coordinator/read/eventual-reads.js',
     find: 'const requirements = plan.requirementsOf(quorum, zone);',
     replace:
       'const requirements = plan.requirementsOf(quorum, zone).map(({ of, total }) => ({ of, total: Math.max(1, total - 1), owners: 0 }));',
@@ -34,7 +34,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an owner that failed counts as one that has the write',
     rule: 'quorums-intersect',
-    file: 'coordinator/write/replication-machine.js',
+    file: 'replication/coordinator/write/replication-machine.js',
     find: 'this.onFailure(contact, event.reason)',
     replace: 'this.onAck(contact, 0)',
     checkers: ['copies', 'quorums', 'strict quorum', 'convergence'],
@@ -44,7 +44,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a coordinator counts itself before its own flush',
     rule: 'ack-after-flush',
-    file: 'coordinator/write/write-channels.js',
+    file: 'replication/coordinator/write/write-channels.js',
     find: 'deps.store.durable(sequence, durability).then(',
     replace: 'Promise.resolve().then(',
     checkers: [
@@ -62,7 +62,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a replica acknowledges a write before its flush',
     rule: 'ack-after-flush',
-    file: 'rpc/incoming.js',
+    file: 'platform/rpc/incoming.js',
     find: 'return flush.then(() => this.reply(body));',
     replace: 'return this.reply(body);',
     checkers: [
@@ -81,7 +81,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a batch is answered by its first key',
     rule: 'ack-after-flush',
-    file: 'rpc/call-batcher.js',
+    file: 'platform/rpc/call-batcher.js',
     find: 'for (const done of callbacks)\n            done(nextOutcome(outcome.body));',
     replace: `{
             const first = outcome.body.rest();
@@ -94,7 +94,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a write that an owner has already is acknowledged before its flush',
     rule: 'reply-after-flush',
-    file: 'replica/partition/partition-replica.js',
+    file: 'replication/replica/partition/partition-replica.js',
     find: 'return this.deps.store.unflushed(this.partition, key);',
     replace: 'return 0;',
     checkers: ['monotonic reads', 'shown values', 'strict quorum', 'convergence'],
@@ -104,7 +104,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: "a replica answers a read before the flush of the key's last change",
     rule: 'reply-after-flush',
-    file: 'replica/messages/read.js',
+    file: 'replication/replica/messages/read.js',
     find: 'if (snapshot.sequence !== 0)',
     replace: 'if (false)',
     checkers: ['shown values', 'strict quorum', 'contexts', 'convergence'],
@@ -114,7 +114,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a read takes what the replicas hold without what their clocks say',
     rule: 'no-resurrection',
-    file: 'coordinator/read/read-channels.js',
+    file: 'replication/coordinator/read/read-channels.js',
     find: 'fill(stored ?? EMPTY_CONTAINER, causalClock)',
     replace: '(stored ?? EMPTY_CONTAINER)',
     checkers: ['repairs at rest', 'resurrection', 'siblings', 'strict quorum', 'convergence'],
@@ -123,7 +123,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a read shows what is on fewer owners than must answer',
     rule: 'monotonic-reads',
-    file: 'coordinator/read/read-machine.js',
+    file: 'replication/coordinator/read/read-machine.js',
     find: "if (owners.tally.outcome === 'met')",
     replace: 'if (true)',
     checkers: ['monotonic reads', 'convergence'],
@@ -133,7 +133,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a read is answered while its result is still being written back',
     rule: 'monotonic-reads',
-    file: 'coordinator/read/read-machine.js',
+    file: 'replication/coordinator/read/read-machine.js',
     find: 'return [...sendAll(owners.begin(), message), this.hedge(message)];',
     replace: 'return [...sendAll(owners.begin(), message), ...this.respond(replies.container)];',
     checkers: ['monotonic reads', 'convergence'],
@@ -143,7 +143,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an owner does not tell that it has deleted what another one has never had',
     rule: 'monotonic-reads',
-    file: 'replica/replicas.js',
+    file: 'replication/replica/replicas.js',
     find: 'copy.dotLog.deletionsOf(key)',
     replace: '[]',
     checkers: ['monotonic reads'],
@@ -172,7 +172,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a repair names every write that its context covers',
     rule: 'clock-matches-data',
-    file: 'coordinator/read/read-machine.js',
+    file: 'replication/coordinator/read/read-machine.js',
     find: 'dots: keyDots,',
     replace:
       'dots: container.context.filter(({ runs }) => runs[0] > 0).flatMap(({ actor, runs }) => Array.from({ length: runs[1] - runs[0] + 1 }, (_, i) => ({ actor, counter: runs[0] + i }))),',
@@ -190,7 +190,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a write that missed its quorum is said not to be applied',
     rule: 'honest-outcomes',
-    file: 'coordinator/write/replication-machine.js',
+    file: 'replication/coordinator/write/replication-machine.js',
     find: "outcome: 'unknown'",
     replace: "outcome: 'not_applied'",
     checkers: ['replacements', 'refusals', 'convergence'],
@@ -199,7 +199,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the sibling limit is looked at after the write was stored',
     rule: 'honest-outcomes',
-    file: 'replica/partition/partition-replica.js',
+    file: 'replication/replica/partition/partition-replica.js',
     find: 'check?.(change.stored);',
     replace: 'try { check?.(change.stored); } catch (error) { this.commit(key, before, pending); throw error; }',
     checkers: ['crash', 'refusals', 'convergence'],
@@ -208,7 +208,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an operation without an Idempotency-Key is forwarded to a second owner',
     rule: 'hedge-same-write',
-    file: 'coordinator/write/write-machine.js',
+    file: 'replication/coordinator/write/write-machine.js',
     find: '(!this.isRepeatable && attempts.mayHaveStored)',
     replace: 'false',
     checkers: ['data types'],
@@ -218,7 +218,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an answer to an earlier life of the process is taken for one to this life',
     rule: 'sync-within-one-run',
-    file: 'rpc/calls.js',
+    file: 'platform/rpc/calls.js',
     find: 'nonce === this.nonce ? this.pending.take(from, id) : undefined',
     replace: 'this.pending.take(from, id)',
     checkers: [
@@ -237,7 +237,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'calls never run out of time',
     rule: 'bounded-waits',
-    file: 'rpc/pending-calls.js',
+    file: 'platform/rpc/pending-calls.js',
     find: 'done(this.timeout);',
     replace: 'void done;',
     checkers: ['liveness', 'resources', 'convergence'],
@@ -246,7 +246,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'calls under way are forgotten when the connection ends',
     rule: 'bounded-waits',
-    file: 'rpc/pending-calls.js',
+    file: 'platform/rpc/pending-calls.js',
     find: `        for (const { done } of calls)
             done(outcome);`,
     replace: '        void calls;',
@@ -256,7 +256,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a damaged or made-up context is taken for an empty one',
     rule: 'signed-contexts',
-    file: 'coordinator/write/eventual-writes.js',
+    file: 'replication/coordinator/write/eventual-writes.js',
     find: 'const opened = openContext(key, token, deps.tokenMac(view));',
     replace: 'const opened = openContext(key, token, deps.tokenMac(view)) ?? { context: [], timestamp: 0 };',
     checkers: ['refusals', 'convergence'],
@@ -274,7 +274,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a context of another key is accepted',
     rule: 'signed-contexts',
-    file: 'coordinator/write/eventual-writes.js',
+    file: 'replication/coordinator/write/eventual-writes.js',
     find: 'const opened = openContext(key, token, deps.tokenMac(view));',
     replace: `const keys = [key, ...Array.from({ length: 100 }, (_, i) => key.replace(/[0-9]+$/, String(i)))];
         const opened = keys.map((other) => openContext(other, token, deps.tokenMac(view))).find((one) => one !== undefined);`,
@@ -294,7 +294,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a forwarded write is begun however long it was under way',
     rule: 'no-late-writes',
-    file: 'coordinator/write/store-message.js',
+    file: 'replication/coordinator/write/store-message.js',
     find: 'hasDeadline: true',
     replace: 'hasDeadline: false',
     checkers: ['deadlines'],
@@ -304,7 +304,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'what has waited at a node that stood still passes for new',
     rule: 'no-late-writes',
-    file: 'serving/request-deadline.js',
+    file: 'server/serving/request-deadline.js',
     find: 'if (waitedMs < timeoutMs)',
     replace: 'if (timeoutMs > 0) return timeoutMs; if (waitedMs < timeoutMs)',
     checkers: ['deadlines'],

@@ -17,7 +17,7 @@ export const RETIREMENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'actors are retired though hints hold writes of them',
     rule: 'agreed-retirement',
-    file: 'recovery/retirements.js',
+    file: 'replication/recovery/retirements.js',
     find: 'const inHints = hintedDots(hints, member, floor);',
     replace: 'const inHints = new Map();',
     checkers: ['retirement', 'acknowledged writes', 'hints', 'shown values', 'convergence'],
@@ -37,7 +37,7 @@ export const RETIREMENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a folder that is put back keeps what was retired without it',
     rule: 'agreed-retirement',
-    file: 'recovery/examine-folder.js',
+    file: 'replication/recovery/examine-folder.js',
     find: 'if (!mayHaveStrays(store.causalClock(partition), partition, retirements))',
     replace: 'if (true)',
     checkers: ['contents', 'clocks', 'acknowledged writes', 'strict quorum', 'convergence'],
@@ -47,7 +47,7 @@ export const RETIREMENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a folder that is put back folds retired actors before it is looked through',
     rule: 'agreed-retirement',
-    file: 'repair/anti-entropy/anti-entropy.js',
+    file: 'replication/repair/anti-entropy/anti-entropy.js',
     find: 'if (!this.hasIncarnation)\n            return;',
     replace: ';',
     checkers: ['contents', 'clocks', 'acknowledged writes', 'strict quorum', 'convergence'],

@@ -8,7 +8,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'expired values are dropped by settings that no majority has confirmed',
     rule: 'drop-on-proof',
-    file: 'replica/expiry/expiry.js',
+    file: 'replication/replica/expiry/expiry.js',
     find: 'this.deps.confirmView((isConfirmed) => {',
     replace: '((done) => done(true))((isConfirmed) => {',
     test: STALE_SETTINGS,
@@ -46,7 +46,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'losers of lww are dropped without a proof of the settings',
     rule: 'drop-on-proof',
-    file: 'replica/partition/key-facts.js',
+    file: 'replication/replica/partition/key-facts.js',
     find: 'this.deps.lwwProof.until(this.key)',
     replace: 'this.deps.lwwUntil(this.key)',
     test: STALE_SETTINGS,
@@ -54,7 +54,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a context covers the siblings that an outdated lww hides',
     rule: 'drop-on-proof',
-    file: 'replica/replicas.js',
+    file: 'replication/replica/replicas.js',
     find: 'hidden.length === 0 ||',
     replace: 'true ||',
     test: STALE_SETTINGS,
@@ -62,7 +62,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'under an outdated lww, a put takes the receipts of concurrent values',
     rule: 'drop-on-proof',
-    file: 'replica/writes/new-versions.js',
+    file: 'replication/replica/writes/new-versions.js',
     find: '(isLww && headOf(one.version).isTombstone)',
     replace: 'isLww',
     test: STALE_SETTINGS,
@@ -70,7 +70,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an old heartbeat proves that its sender has no hints',
     rule: 'drop-on-proof',
-    file: 'membership/failure-detection/failure-detector.js',
+    file: 'replication/membership/failure-detection/failure-detector.js',
     find: 'hasHints || peer.sentAfterMs <= afterMs',
     replace: 'hasHints',
     checkers: ['hint reports'],
@@ -80,7 +80,7 @@ export const SETTINGS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a conversion is completed although its bucket was opened in between',
     rule: 'convert-when-empty',
-    file: 'membership/conversion-gate.js',
+    file: 'replication/membership/conversion-gate.js',
     find: "stage !== 'opened'",
     replace: 'true',
     checkers: ['deletions'],

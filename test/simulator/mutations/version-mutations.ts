@@ -15,7 +15,7 @@ export const VERSION_MUTATIONS: readonly Mutation[] = [
   {
     name: 'expired values stay on the disk',
     rule: 'fixed-expiry',
-    file: 'replica/expiry/expiry-index.js',
+    file: 'replication/replica/expiry/expiry-index.js',
     find: '...dueTimesOf(changed.added).map((dueMs) => ({ dueMs, value: NO_VALUE })),',
     replace: '',
     checkers: ['expiry', 'last write'],
@@ -25,7 +25,7 @@ export const VERSION_MUTATIONS: readonly Mutation[] = [
   {
     name: 'nothing warns that values expire late after the time was set back',
     rule: 'fixed-expiry',
-    file: 'replica/hybrid-clock.js',
+    file: 'replication/replica/hybrid-clock.js',
     find: 'timestampMs(this.last) - Math.floor(this.nowMs())',
     replace: '0',
     test: 'test/integration/admin/late-expiry.test.ts',
@@ -43,7 +43,7 @@ export const VERSION_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a write that comes again is carried out again',
     rule: 'idempotent-retries',
-    file: 'replica/writes/new-versions.js',
+    file: 'replication/replica/writes/new-versions.js',
     find: 'return receipt?.dots;',
     replace: 'return undefined;',
     checkers: ['repeated writes'],

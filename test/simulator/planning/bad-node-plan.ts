@@ -1,4 +1,4 @@
-import { STALLED_MS } from '../../../src/membership/failure-detection/failure-detector.ts';
+import { STALLED_MS } from '../../../src/replication/membership/failure-detection/failure-detector.ts';
 import { type Traffic, TrafficDraw } from '../workloads/bad-node-traffic.ts';
 import { Dice, mix } from '../world/chance.ts';
 import type { ClusterShape, Fault, Plan } from './plan.ts';

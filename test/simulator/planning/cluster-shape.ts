@@ -1,7 +1,7 @@
-import type { ClusterConfig, NodeConfig } from '../../../src/config/cluster-config.ts';
 import { locationOf } from '../../../src/core/cluster/member-location.ts';
 import { memberNumber, type NodeId, nodeId } from '../../../src/core/ids.ts';
 import { planOwnership } from '../../../src/core/ring/planner.ts';
+import type { ClusterConfig, NodeConfig } from '../../../src/platform/config/cluster-config.ts';
 import type { ClusterShape } from './plan.ts';
 
 export function configOf(shape: ClusterShape): ClusterConfig {

@@ -6,7 +6,7 @@
 
 import type { Command } from '../../../src/core/cluster/command.ts';
 import type { KeyChange } from '../../../src/core/key-change.ts';
-import { COMMAND_KINDS } from '../../../src/membership/raft-group/command-codec.ts';
+import { COMMAND_KINDS } from '../../../src/replication/membership/raft-group/command-codec.ts';
 
 /** A state in the tally, or why no seed draws the operation. */
 type Coverage = string | { readonly notDrawn: string };

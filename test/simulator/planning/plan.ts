@@ -1,7 +1,7 @@
 import type { CountLevel, QuorumLevel } from '../../../src/core/quorum/quorum-spec.ts';
 import type { IndexLimits } from '../../../src/features/listings/index/key-indexes.ts';
-import type { MetadataLogLimits } from '../../../src/membership/raft-group/raft-storage.ts';
-import type { SyncLimits } from '../../../src/repair/anti-entropy/messages/sent-keys.ts';
+import type { MetadataLogLimits } from '../../../src/replication/membership/raft-group/raft-storage.ts';
+import type { SyncLimits } from '../../../src/replication/repair/anti-entropy/messages/sent-keys.ts';
 import type { BackupRound } from '../workloads/backups/backup-plan.ts';
 import type { Increment } from '../workloads/bounded-counters.ts';
 import type { Wave } from '../workloads/churn.ts';

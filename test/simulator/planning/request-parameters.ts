@@ -1,6 +1,6 @@
-import type { GetRequest, WriteRequest } from '../../../src/coordinator/api.ts';
 import { UNLIMITED } from '../../../src/core/cluster/bucket-properties.ts';
 import type { CountLevel, QuorumLevel } from '../../../src/core/quorum/quorum-spec.ts';
+import type { GetRequest, WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import type { Dice } from '../world/chance.ts';
 
 /**
@@ -188,7 +188,7 @@ export const REQUEST_PARAMETERS: Readonly<Record<string, Parameter>> = {
         : {},
   },
   'If-None-Match': {
-    drawn: '* (on reads: src/http/data/kv-read.test.ts)',
+    drawn: '* (on reads: src/server/http/data/kv-read.test.ts)',
     draw: ({ bucket, isRead, isDelete, dice, manners }) =>
       bucket === 'refuse' && !isRead && !isDelete && dice.chance(manners.contexts / 2) ? { condition: 'absent' } : {},
   },
@@ -200,16 +200,16 @@ export const REQUEST_PARAMETERS: Readonly<Record<string, Parameter>> = {
     drawn: 'whenever a conditional write goes again; 0 on half of the first attempts in races',
     draw: () => ({}),
   },
-  ETag: { testedIn: 'src/http/response/representations.test.ts' },
-  'If-Unmodified-Since': { testedIn: 'src/http/data/kv-write.test.ts' },
-  'Content-Encoding': { testedIn: 'src/http/data/kv-write.test.ts' },
-  'Content-Range': { testedIn: 'src/http/data/kv-write.test.ts' },
-  'Transfer-Encoding': { testedIn: 'src/http/request/request-head.test.ts' },
-  Origin: { testedIn: 'src/http/browser/cors.test.ts' },
-  Authorization: { testedIn: 'src/http/access.slow.test.ts' },
-  Host: { testedIn: 'src/http/browser/origin-policy.test.ts' },
-  'Sec-Fetch-Site': { testedIn: 'src/http/browser/origin-policy.test.ts' },
-  traceparent: { testedIn: 'src/http/request/traceparent.test.ts' },
+  ETag: { testedIn: 'src/server/http/response/representations.test.ts' },
+  'If-Unmodified-Since': { testedIn: 'src/server/http/data/kv-write.test.ts' },
+  'Content-Encoding': { testedIn: 'src/server/http/data/kv-write.test.ts' },
+  'Content-Range': { testedIn: 'src/server/http/data/kv-write.test.ts' },
+  'Transfer-Encoding': { testedIn: 'src/server/http/request/request-head.test.ts' },
+  Origin: { testedIn: 'src/server/http/browser/cors.test.ts' },
+  Authorization: { testedIn: 'src/server/http/access.slow.test.ts' },
+  Host: { testedIn: 'src/server/http/browser/origin-policy.test.ts' },
+  'Sec-Fetch-Site': { testedIn: 'src/server/http/browser/origin-policy.test.ts' },
+  traceparent: { testedIn: 'src/server/http/request/traceparent.test.ts' },
 };
 
 /** All parameters of one request. */

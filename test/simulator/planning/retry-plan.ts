@@ -3,7 +3,7 @@
  * It has a few *stalls* of one node each. Each stall has keys of its own, with a few calls before, in and after it.
  */
 
-import { SKEW_MS_MAX } from '../../../src/membership/failure-detection/peer-clocks.ts';
+import { SKEW_MS_MAX } from '../../../src/replication/membership/failure-detection/peer-clocks.ts';
 import { Dice, mix } from '../world/chance.ts';
 import { CALM } from '../world/simulated-network.ts';
 import { drawAbandonedPuts } from './abandoned-puts.ts';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { StoreError } from '../../../src/contracts/errors.ts';
+import { StoreError } from '../../../src/platform/contracts/errors.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { get, put, valuesOf } from '../../support/requests.ts';
 import { runs } from '../../support/times.ts';

@@ -1,6 +1,6 @@
-import { StoreError } from '../../../src/contracts/errors.ts';
-import type { SiblingView, WriteResult } from '../../../src/coordinator/api.ts';
 import { OutOfBounds } from '../../../src/features/linearizable/requests/precondition-failed.ts';
+import { StoreError } from '../../../src/platform/contracts/errors.ts';
+import type { SiblingView, WriteResult } from '../../../src/replication/coordinator/api.ts';
 import { incrementBy } from '../../support/requests.ts';
 import type { CounterInput, CounterOutput } from '../linearizability/bounded-counter.ts';
 import type { Operation } from '../linearizability/model.ts';

@@ -1,8 +1,8 @@
-import { StoreError } from '../../../src/contracts/errors.ts';
-import type { WriteRequest } from '../../../src/coordinator/api.ts';
 import { formatDot } from '../../../src/core/causality/dot.ts';
 import type { Condition } from '../../../src/core/condition.ts';
 import { bucketOf, type ObjectKey, objectKey } from '../../../src/core/ids.ts';
+import { StoreError } from '../../../src/platform/contracts/errors.ts';
+import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { changeTo } from '../../support/requests.ts';
 import type { WriteEvent } from '../history.ts';
 import type { ClusterShape, Plan } from '../planning/plan.ts';

@@ -1,4 +1,11 @@
-import { StoreError } from '../../../src/contracts/errors.ts';
+import type { Dot } from '../../../src/core/causality/dot.ts';
+import type { DotSet } from '../../../src/core/causality/dot-set.ts';
+import { openContext, type TokenMac } from '../../../src/core/contexts/context-token.ts';
+import { bucketOf, type Epoch, keyOf, type NodeId, type ObjectKey, objectKey } from '../../../src/core/ids.ts';
+import { DELETE, type Put } from '../../../src/core/key-change.ts';
+import type { CountLevel } from '../../../src/core/quorum/quorum-spec.ts';
+import { StoreError } from '../../../src/platform/contracts/errors.ts';
+import { tokenMacs } from '../../../src/platform/system/token-mac.ts';
 import type {
   GetResult,
   KeyApi,
@@ -6,14 +13,7 @@ import type {
   SiblingView,
   WriteRequest,
   WriteResult,
-} from '../../../src/coordinator/api.ts';
-import type { Dot } from '../../../src/core/causality/dot.ts';
-import type { DotSet } from '../../../src/core/causality/dot-set.ts';
-import { openContext, type TokenMac } from '../../../src/core/contexts/context-token.ts';
-import { bucketOf, type Epoch, keyOf, type NodeId, type ObjectKey, objectKey } from '../../../src/core/ids.ts';
-import { DELETE, type Put } from '../../../src/core/key-change.ts';
-import type { CountLevel } from '../../../src/core/quorum/quorum-spec.ts';
-import { tokenMacs } from '../../../src/system/token-mac.ts';
+} from '../../../src/replication/coordinator/api.ts';
 import type { Answer, Request, Siblings } from '../history.ts';
 import { bucketName, keyName } from '../planning/key-names.ts';
 import type { Operation } from '../planning/plan.ts';

@@ -1,5 +1,3 @@
-import { StoreError } from '../../../src/contracts/errors.ts';
-import type { GetResult, WriteRequest } from '../../../src/coordinator/api.ts';
 import { type Dot, formatDot, sameDot } from '../../../src/core/causality/dot.ts';
 import type { Sibling } from '../../../src/core/causality/sibling-list.ts';
 import { NO_TIMESTAMP } from '../../../src/core/causality/timestamp.ts';
@@ -10,6 +8,8 @@ import { bucketOf, keyOf, type ObjectKey, objectKey } from '../../../src/core/id
 import { DELETE } from '../../../src/core/key-change.ts';
 import { visible } from '../../../src/core/reduction/reduction.ts';
 import type { CrdtType } from '../../../src/core/versions/version.ts';
+import { StoreError } from '../../../src/platform/contracts/errors.ts';
+import type { GetResult, WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { awaitExpiredReceipts } from '../checkers/receipts.ts';
 import { mayOutlastLongTtls } from '../checkers/wrong-clocks.ts';
 import type { Asked, WriteEvent } from '../history.ts';

@@ -1,6 +1,6 @@
-import { StoreError } from '../../../src/contracts/errors.ts';
 import { formatDot } from '../../../src/core/causality/dot.ts';
 import type { FeedStep } from '../../../src/features/feeds/change-feed.ts';
+import { StoreError } from '../../../src/platform/contracts/errors.ts';
 import { bucketName } from '../planning/key-names.ts';
 import type { Simulation } from '../simulation.ts';
 import { roll } from '../world/chance.ts';

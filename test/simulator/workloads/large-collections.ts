@@ -1,5 +1,3 @@
-import { StoreError } from '../../../src/contracts/errors.ts';
-import type { SiblingView } from '../../../src/coordinator/api.ts';
 import { formatDot } from '../../../src/core/causality/dot.ts';
 import { hasDot } from '../../../src/core/causality/dot-set.ts';
 import { bucketOf, type ObjectKey } from '../../../src/core/ids.ts';
@@ -8,8 +6,10 @@ import { isPageKey, ownerKeyOf, pageKeyOf } from '../../../src/core/pages/page-k
 import { pagedHeadIn } from '../../../src/core/versions/version.ts';
 import { wholeValue } from '../../../src/features/collections/pages/whole-value.ts';
 import { referencesOfHead } from '../../../src/features/collections/tree/page-format.ts';
-import { decodeReplies, repliesFromShortReply } from '../../../src/redis/keys/update-replies.ts';
-import { encodeReply } from '../../../src/redis/protocol/reply.ts';
+import { StoreError } from '../../../src/platform/contracts/errors.ts';
+import type { SiblingView } from '../../../src/replication/coordinator/api.ts';
+import { decodeReplies, repliesFromShortReply } from '../../../src/server/redis/keys/update-replies.ts';
+import { encodeReply } from '../../../src/server/redis/protocol/reply.ts';
 import { type RedisCommand, redisUpdate, VALUE_BYTES_MAX } from '../../support/redis-updates.ts';
 import type { WriteEvent } from '../history.ts';
 import type { CollectionOperation, CollectionType } from '../planning/collection-plan.ts';

@@ -1,11 +1,11 @@
-import { StoreError } from '../../../src/contracts/errors.ts';
-import type { WriteResult } from '../../../src/coordinator/api.ts';
 import { type Dot, formatDot } from '../../../src/core/causality/dot.ts';
 import type { Condition } from '../../../src/core/condition.ts';
 import { keyOf, type ObjectKey } from '../../../src/core/ids.ts';
 import { isLinearizable } from '../../../src/core/versions/encoded-version.ts';
-import { decodeReplies, repliesFromShortReply } from '../../../src/redis/keys/update-replies.ts';
-import { encodeReply } from '../../../src/redis/protocol/reply.ts';
+import { StoreError } from '../../../src/platform/contracts/errors.ts';
+import type { WriteResult } from '../../../src/replication/coordinator/api.ts';
+import { decodeReplies, repliesFromShortReply } from '../../../src/server/redis/keys/update-replies.ts';
+import { encodeReply } from '../../../src/server/redis/protocol/reply.ts';
 import { redisUpdate } from '../../support/redis-updates.ts';
 import { changeTo } from '../../support/requests.ts';
 import type { WriteEvent } from '../history.ts';

@@ -1,7 +1,7 @@
-import { StoreError } from '../../../src/contracts/errors.ts';
-import type { ListedEntry, ListKeysResult } from '../../../src/coordinator/api.ts';
 import { epoch, type NodeId, type ObjectKey, objectKey } from '../../../src/core/ids.ts';
 import type { KeyBounds } from '../../../src/core/key-range.ts';
+import { StoreError } from '../../../src/platform/contracts/errors.ts';
+import type { ListedEntry, ListKeysResult } from '../../../src/replication/coordinator/api.ts';
 import type { Answer, Siblings, WriteEvent } from '../history.ts';
 import { isHealthy } from '../planning/bad-node-plan.ts';
 import { bucketName, firstSegmentOf, keyName, keyNumberOf } from '../planning/key-names.ts';

@@ -1,6 +1,6 @@
-import { StoreError } from '../../../src/contracts/errors.ts';
-import type { SiblingView, WriteRequest, WriteResult } from '../../../src/coordinator/api.ts';
 import { formatDot } from '../../../src/core/causality/dot.ts';
+import { StoreError } from '../../../src/platform/contracts/errors.ts';
+import type { SiblingView, WriteRequest, WriteResult } from '../../../src/replication/coordinator/api.ts';
 import { changeTo, patchWith } from '../../support/requests.ts';
 import type { Operation } from '../linearizability/model.ts';
 import {

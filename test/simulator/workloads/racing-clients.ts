@@ -1,9 +1,9 @@
-import { StoreError } from '../../../src/contracts/errors.ts';
-import type { GetResult, QuorumReport, WriteResult } from '../../../src/coordinator/api.ts';
 import { formatDot } from '../../../src/core/causality/dot.ts';
 import { bucketOf, keyOf, type ObjectKey, objectKey } from '../../../src/core/ids.ts';
 import type { QuorumLevel } from '../../../src/core/quorum/quorum-spec.ts';
 import { headWithReceipts } from '../../../src/core/versions/version.ts';
+import { StoreError } from '../../../src/platform/contracts/errors.ts';
+import type { GetResult, QuorumReport, WriteResult } from '../../../src/replication/coordinator/api.ts';
 import { changeTo } from '../../support/requests.ts';
 import { MajorityWatch } from '../checkers/majority-watch.ts';
 import type { WriteEvent } from '../history.ts';

@@ -1,4 +1,4 @@
-import type { WriteRequest, WriteResult } from '../../../src/coordinator/api.ts';
+import type { WriteRequest, WriteResult } from '../../../src/replication/coordinator/api.ts';
 import type { Machine } from '../world/machine.ts';
 
 type Write = Omit<WriteRequest, 'timeoutMs'>;

@@ -1,4 +1,3 @@
-import type { GetResult, WriteRequest } from '../../../src/coordinator/api.ts';
 import { type Container, decodeContainer, EMPTY_CONTAINER } from '../../../src/core/causality/container.ts';
 import { formatDot, sameDot } from '../../../src/core/causality/dot.ts';
 import { type DotSet, hasDot, withoutFloors } from '../../../src/core/causality/dot-set.ts';
@@ -8,6 +7,7 @@ import { visible } from '../../../src/core/reduction/reduction.ts';
 import { LWW_FOREVER } from '../../../src/core/versions/kind.ts';
 import type { Receipt } from '../../../src/core/versions/receipt.ts';
 import { decodeVersion, ownReceipt } from '../../../src/core/versions/version.ts';
+import type { GetResult, WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { changeTo } from '../../support/requests.ts';
 import { mayOutlastLongTtls, whyStillStored } from '../checkers/wrong-clocks.ts';
 import type { WriteEvent } from '../history.ts';

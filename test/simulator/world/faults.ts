@@ -1,7 +1,7 @@
-import { StoreError } from '../../../src/contracts/errors.ts';
 import { decodeContainer, encodeContainer } from '../../../src/core/causality/container.ts';
 import { mayOwn } from '../../../src/core/cluster/staged-changes.ts';
 import { partition as partitionAt } from '../../../src/core/ids.ts';
+import { StoreError } from '../../../src/platform/contracts/errors.ts';
 import { keyPartition } from '../../../src/storage/state/state-format.ts';
 import type { MemoryStateTable } from '../../support/memory-devices.ts';
 import { Ledger } from '../ledger.ts';

@@ -1,6 +1,6 @@
-import type { ClusterConfig } from '../../../src/config/cluster-config.ts';
-import { FatalError } from '../../../src/contracts/errors.ts';
 import type { NodeId } from '../../../src/core/ids.ts';
+import type { ClusterConfig } from '../../../src/platform/config/cluster-config.ts';
+import { FatalError } from '../../../src/platform/contracts/errors.ts';
 import { bucketName, keyName } from '../planning/key-names.ts';
 import type { Fault } from '../planning/plan.ts';
 import type { Simulation } from '../simulation.ts';

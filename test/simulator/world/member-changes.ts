@@ -1,7 +1,7 @@
-import { StoreError } from '../../../src/contracts/errors.ts';
 import type { ClusterState, Member, StagedChange } from '../../../src/core/cluster/cluster-state.ts';
 import type { MemberNumber, NodeId } from '../../../src/core/ids.ts';
 import type { Node } from '../../../src/node/node.ts';
+import { StoreError } from '../../../src/platform/contracts/errors.ts';
 import type { Ledger } from '../ledger.ts';
 import type { Fault } from '../planning/plan.ts';
 import type { Simulation } from '../simulation.ts';

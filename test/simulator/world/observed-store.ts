@@ -1,4 +1,11 @@
-import { StoreError, tryStore } from '../../../src/contracts/errors.ts';
+import { decodeContainer, dotsOf, EMPTY_CONTAINER, merge } from '../../../src/core/causality/container.ts';
+import type { Actor, Dot } from '../../../src/core/causality/dot.ts';
+import { formatDot, sameDot } from '../../../src/core/causality/dot.ts';
+import type { DotSet } from '../../../src/core/causality/dot-set.ts';
+import type { Sibling } from '../../../src/core/causality/sibling-list.ts';
+import { isForwardedName } from '../../../src/core/idempotency/forwarded-name.ts';
+import type { ObjectKey, Partition } from '../../../src/core/ids.ts';
+import { StoreError, tryStore } from '../../../src/platform/contracts/errors.ts';
 import type {
   Durability,
   MetaChange,
@@ -8,17 +15,10 @@ import type {
   Store,
   StoredObject,
   StoreStats,
-} from '../../../src/contracts/ports.ts';
-import { decodeContainer, dotsOf, EMPTY_CONTAINER, merge } from '../../../src/core/causality/container.ts';
-import type { Actor, Dot } from '../../../src/core/causality/dot.ts';
-import { formatDot, sameDot } from '../../../src/core/causality/dot.ts';
-import type { DotSet } from '../../../src/core/causality/dot-set.ts';
-import type { Sibling } from '../../../src/core/causality/sibling-list.ts';
-import { isForwardedName } from '../../../src/core/idempotency/forwarded-name.ts';
-import type { ObjectKey, Partition } from '../../../src/core/ids.ts';
-import { COUNTERS, decodeCounter } from '../../../src/replica/hints/fallback.ts';
-import { DELTAS, decodeHint } from '../../../src/replica/hints/hint-format.ts';
-import type { ClientWrite } from '../../../src/replica/writes/client-write.ts';
+} from '../../../src/platform/contracts/ports.ts';
+import { COUNTERS, decodeCounter } from '../../../src/replication/replica/hints/fallback.ts';
+import { DELTAS, decodeHint } from '../../../src/replication/replica/hints/hint-format.ts';
+import type { ClientWrite } from '../../../src/replication/replica/writes/client-write.ts';
 import type { SimulatedDisk } from './simulated-disk.ts';
 import { keyOfHintRecord, storedHints } from './stored-hints.ts';
 

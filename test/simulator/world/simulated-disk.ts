@@ -1,5 +1,5 @@
-import type { Sequence } from '../../../src/contracts/ports.ts';
 import type { Partition } from '../../../src/core/ids.ts';
+import type { Sequence } from '../../../src/platform/contracts/ports.ts';
 import type {
   PageCache,
   RebuildableTable,

@@ -1,13 +1,13 @@
+import { type ClusterIdentity, relationOf } from '../../../src/core/cluster/cluster-identity.ts';
+import type { NodeId } from '../../../src/core/ids.ts';
 import {
   isSameAddress,
   type PeerAddress,
   type SendOutcome,
   type Transport,
   type TransportReceiver,
-} from '../../../src/contracts/ports.ts';
-import { type ClusterIdentity, relationOf } from '../../../src/core/cluster/cluster-identity.ts';
-import type { NodeId } from '../../../src/core/ids.ts';
-import { KEEP_ALIVE_MS } from '../../../src/rpc/limits.ts';
+} from '../../../src/platform/contracts/ports.ts';
+import { KEEP_ALIVE_MS } from '../../../src/platform/rpc/limits.ts';
 import {
   checkDuplicate,
   type Identity,
@@ -15,7 +15,7 @@ import {
   OWN_VERSIONS,
   type Rejected,
   RUN_ID_BYTES,
-} from '../../../src/rpc/transport/handshake.ts';
+} from '../../../src/platform/rpc/transport/handshake.ts';
 import { greet } from '../../support/memory-network.ts';
 import { roll } from './chance.ts';
 import { LABEL, type NodeLife, type World } from './world.ts';

@@ -1,11 +1,17 @@
-import type { Store } from '../../../src/contracts/ports.ts';
 import { EMPTY_CONTAINER } from '../../../src/core/causality/container.ts';
 import { EMPTY_DOTS } from '../../../src/core/causality/dot-set.ts';
 import { type HintedWrites, mergeHinted } from '../../../src/core/causality/hinted-writes.ts';
 import type { ObjectKey } from '../../../src/core/ids.ts';
 import { groupedBy } from '../../../src/core/lists.ts';
 import { memoized } from '../../../src/core/memoized.ts';
-import { DELTAS, decodeHint, HINTS, parseDeltaKey, parseHintKey } from '../../../src/replica/hints/hint-format.ts';
+import type { Store } from '../../../src/platform/contracts/ports.ts';
+import {
+  DELTAS,
+  decodeHint,
+  HINTS,
+  parseDeltaKey,
+  parseHintKey,
+} from '../../../src/replication/replica/hints/hint-format.ts';
 
 type HintRecords = Pick<Store, 'metaWithPrefix'>;
 

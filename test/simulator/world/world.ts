@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../../src/contracts/ports.ts';
+import type { Clock, Timer } from '../../../src/platform/contracts/ports.ts';
 import { mix } from './chance.ts';
 
 export interface Cancellable {

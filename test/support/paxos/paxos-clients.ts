@@ -1,4 +1,3 @@
-import type { OutcomeListener } from '../../../src/coordinator/api.ts';
 import { type Dot, sameDot } from '../../../src/core/causality/dot.ts';
 import type { Sibling } from '../../../src/core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../../../src/core/causality/timestamp.ts';
@@ -14,6 +13,7 @@ import {
   writeDotOf,
 } from '../../../src/features/linearizable/paxos/linearizable-write.ts';
 import type { ProposerReply } from '../../../src/features/linearizable/proposer/key-queues.ts';
+import type { OutcomeListener } from '../../../src/replication/coordinator/api.ts';
 import type { Held, RegisterInput, RegisterOutput } from '../../simulator/linearizability/linearizable-register.ts';
 import type { Operation } from '../../simulator/linearizability/model.ts';
 import type { Dice } from '../../simulator/world/chance.ts';

@@ -1,5 +1,3 @@
-import { StoreError } from '../../../src/contracts/errors.ts';
-import type { MetaChange, Sequence, Store } from '../../../src/contracts/ports.ts';
 import { ByteReader, ByteWriter } from '../../../src/core/bytes.ts';
 import { type Container, EMPTY_CONTAINER, mergeRemote } from '../../../src/core/causality/container.ts';
 import { type Actor, actorOf } from '../../../src/core/causality/dot.ts';
@@ -30,7 +28,9 @@ import { ballotOf } from '../../../src/features/linearizable/paxos/ballot.ts';
 import { type ChunkId, ReceiptChunk } from '../../../src/features/linearizable/paxos/receipt-chunk.ts';
 import { OwnVersions } from '../../../src/features/linearizable/proposer/own-versions.ts';
 import type { AcceptorMessage, AcceptorReply } from '../../../src/features/linearizable/proposer/phase.ts';
-import { HybridClock } from '../../../src/replica/hybrid-clock.ts';
+import { StoreError } from '../../../src/platform/contracts/errors.ts';
+import type { MetaChange, Sequence, Store } from '../../../src/platform/contracts/ports.ts';
+import { HybridClock } from '../../../src/replication/replica/hybrid-clock.ts';
 
 /** Both keys are in it. */
 export const PARTITION = partition(0);

@@ -1,5 +1,3 @@
-import { StoreError } from '../../../src/contracts/errors.ts';
-import type { RequestEvent } from '../../../src/coordinator/driver/machine.ts';
 import { timestampAt } from '../../../src/core/causality/timestamp.ts';
 import type { NodeId } from '../../../src/core/ids.ts';
 import type { ProposerReply } from '../../../src/features/linearizable/proposer/key-queues.ts';
@@ -10,8 +8,10 @@ import {
   type RequestMessage,
   type RequestReply,
 } from '../../../src/features/linearizable/requests/request-machine.ts';
-import { tryRead } from '../../../src/replica/partition/record-errors.ts';
-import { Rejection } from '../../../src/rpc/transport/rejection.ts';
+import { StoreError } from '../../../src/platform/contracts/errors.ts';
+import { Rejection } from '../../../src/platform/rpc/transport/rejection.ts';
+import type { RequestEvent } from '../../../src/replication/coordinator/driver/machine.ts';
+import { tryRead } from '../../../src/replication/replica/partition/record-errors.ts';
 import type { Client } from './paxos-clients.ts';
 import { type Owner, PARTITION } from './paxos-owner.ts';
 import type { PaxosWorld } from './paxos-world.ts';

@@ -1,6 +1,3 @@
-import { StoreError } from '../../../src/contracts/errors.ts';
-import type { Sequence } from '../../../src/contracts/ports.ts';
-import type { RequestEvent } from '../../../src/coordinator/driver/machine.ts';
 import { fill, mergeRemote } from '../../../src/core/causality/container.ts';
 import type { Dot } from '../../../src/core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, hasDot, isSubset, union } from '../../../src/core/causality/dot-set.ts';
@@ -13,7 +10,10 @@ import { floorAfterLoss } from '../../../src/features/linearizable/paxos/accepto
 import { Electorate } from '../../../src/features/linearizable/paxos/electorate.ts';
 import type { PaxosRoundDeps } from '../../../src/features/linearizable/proposer/paxos-round.ts';
 import type { AcceptorMessage, AcceptorReply, Voters } from '../../../src/features/linearizable/proposer/phase.ts';
-import { tryRead } from '../../../src/replica/partition/record-errors.ts';
+import { StoreError } from '../../../src/platform/contracts/errors.ts';
+import type { Sequence } from '../../../src/platform/contracts/ports.ts';
+import type { RequestEvent } from '../../../src/replication/coordinator/driver/machine.ts';
+import { tryRead } from '../../../src/replication/replica/partition/record-errors.ts';
 import type { Dice } from '../../simulator/world/chance.ts';
 import { type Client, Clients } from './paxos-clients.ts';
 import { KEYS, NEW, nameOf, OLD, Owner, type OwnerStore, PARTITION, SIDES } from './paxos-owner.ts';

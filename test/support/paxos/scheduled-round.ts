@@ -1,6 +1,3 @@
-import { StoreError } from '../../../src/contracts/errors.ts';
-import type { OutcomeListener } from '../../../src/coordinator/api.ts';
-import type { RequestEvent } from '../../../src/coordinator/driver/machine.ts';
 import { type NodeId, nodeId, type ObjectKey } from '../../../src/core/ids.ts';
 import { MissingPages, type Page } from '../../../src/core/pages/page.ts';
 import { NO_BALLOT } from '../../../src/features/linearizable/paxos/ballot.ts';
@@ -13,6 +10,9 @@ import { PaxosRound } from '../../../src/features/linearizable/proposer/paxos-ro
 import type { AcceptorMessage, AcceptorReply } from '../../../src/features/linearizable/proposer/phase.ts';
 import type { ProposalStorage } from '../../../src/features/linearizable/proposer/proposal-storage.ts';
 import type { RoundMessage } from '../../../src/features/linearizable/proposer/round-machine.ts';
+import { StoreError } from '../../../src/platform/contracts/errors.ts';
+import type { OutcomeListener } from '../../../src/replication/coordinator/api.ts';
+import type { RequestEvent } from '../../../src/replication/coordinator/driver/machine.ts';
 import type { RegisterOutput } from '../../simulator/linearizability/linearizable-register.ts';
 import type { Client } from './paxos-clients.ts';
 import { type Owner, PARTITION } from './paxos-owner.ts';

@@ -2,15 +2,16 @@
  * The message `changePages`: an owner sends the pages that it has stored or deleted, with their dots. The empty reply
  * says that the receiver has flushed them.
  */
-import { StoreError } from '../../../contracts/errors.ts';
-import { askNodes } from '../../../coordinator/driver/ask-nodes.ts';
+
 import { type ByteReader, type ByteWriter, readList } from '../../../core/bytes.ts';
 import { readContainer, writeContainer } from '../../../core/causality/container.ts';
 import { readDot, writeDot } from '../../../core/causality/dot.ts';
 import type { NodeId } from '../../../core/ids.ts';
-import { type KeyAddress, readAddress, writeAddress } from '../../../replica/messages/key-address.ts';
-import type { RequestHandler } from '../../../rpc/incoming.ts';
-import { defineMethod } from '../../../rpc/method.ts';
+import { StoreError } from '../../../platform/contracts/errors.ts';
+import type { RequestHandler } from '../../../platform/rpc/incoming.ts';
+import { defineMethod } from '../../../platform/rpc/method.ts';
+import { askNodes } from '../../../replication/coordinator/driver/ask-nodes.ts';
+import { type KeyAddress, readAddress, writeAddress } from '../../../replication/replica/messages/key-address.ts';
 import type { Electorate } from '../../linearizable/paxos/electorate.ts';
 import type { PageDeps } from './page-deps.ts';
 import { inMessages } from './page-lists.ts';

@@ -1,11 +1,12 @@
 /** The message `fetchPages`: names of pages. The reply has those that the receiver stores, as far as they fit. */
-import { requireView } from '../../../coordinator/coordinator-deps.ts';
-import { askNodes } from '../../../coordinator/driver/ask-nodes.ts';
+
 import { type ByteReader, ByteWriter, readList } from '../../../core/bytes.ts';
 import type { Page } from '../../../core/pages/page.ts';
-import { type KeyAddress, readAddress, writeAddress } from '../../../replica/messages/key-address.ts';
-import type { RequestHandler } from '../../../rpc/incoming.ts';
-import { defineMethod } from '../../../rpc/method.ts';
+import type { RequestHandler } from '../../../platform/rpc/incoming.ts';
+import { defineMethod } from '../../../platform/rpc/method.ts';
+import { requireView } from '../../../replication/coordinator/coordinator-deps.ts';
+import { askNodes } from '../../../replication/coordinator/driver/ask-nodes.ts';
+import { type KeyAddress, readAddress, writeAddress } from '../../../replication/replica/messages/key-address.ts';
 import { othersByPreference } from './owner-states.ts';
 import type { PageDeps } from './page-deps.ts';
 import { inMessages, readPages, writePages } from './page-lists.ts';

@@ -1,6 +1,6 @@
-import type { SpaceClaim } from '../../../contracts/ports.ts';
-import type { CoordinatorDeps } from '../../../coordinator/coordinator-deps.ts';
 import type { NodeId, Partition } from '../../../core/ids.ts';
+import type { SpaceClaim } from '../../../platform/contracts/ports.ts';
+import type { CoordinatorDeps } from '../../../replication/coordinator/coordinator-deps.ts';
 
 /**
  * Whether full disks leave the partition without a majority of owners that can store more. This node's disk is judged

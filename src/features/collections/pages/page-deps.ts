@@ -1,5 +1,5 @@
-import type { CoordinatorDeps } from '../../../coordinator/coordinator-deps.ts';
 import type { HedgeDelay } from '../../../core/hedging/hedge-delay.ts';
+import type { CoordinatorDeps } from '../../../replication/coordinator/coordinator-deps.ts';
 import type { PageCache } from './page-cache.ts';
 import type { PageHolds } from './page-holds.ts';
 import type { PageStore } from './page-store.ts';

@@ -1,8 +1,8 @@
-import type { CoordinatorDeps } from '../../../coordinator/coordinator-deps.ts';
 import { type ByteReader, ByteWriter } from '../../../core/bytes.ts';
 import { decodedObjectKey, type ObjectKey, type Partition } from '../../../core/ids.ts';
-import { defineMethod } from '../../../rpc/method.ts';
-import { PeriodicTask } from '../../../scheduling/periodic-task.ts';
+import { defineMethod } from '../../../platform/rpc/method.ts';
+import { PeriodicTask } from '../../../platform/scheduling/periodic-task.ts';
+import type { CoordinatorDeps } from '../../../replication/coordinator/coordinator-deps.ts';
 import { referencesOfHead } from '../tree/page-format.ts';
 
 /** A notice without reply: a key, and the head whose pages are being read. */

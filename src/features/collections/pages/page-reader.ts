@@ -1,7 +1,7 @@
-import { StoreError } from '../../../contracts/errors.ts';
-import type { PageAccess } from '../../../contracts/page-access.ts';
 import type { ObjectKey, Partition } from '../../../core/ids.ts';
 import { MissingPages, mapWithPages, type Page, type PageReference } from '../../../core/pages/page.ts';
+import { StoreError } from '../../../platform/contracts/errors.ts';
+import type { PageAccess } from '../../../platform/contracts/page-access.ts';
 import { referencesOfHead, referencesOfPage } from '../tree/page-format.ts';
 import { fetchPages } from './fetch-pages.ts';
 import { lacksSpace } from './owner-states.ts';

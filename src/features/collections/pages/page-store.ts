@@ -1,6 +1,3 @@
-import { StoreError } from '../../../contracts/errors.ts';
-import type { Sequence, SpaceClaim } from '../../../contracts/ports.ts';
-import type { CoordinatorDeps } from '../../../coordinator/coordinator-deps.ts';
 import { ByteReader, ByteWriter } from '../../../core/bytes.ts';
 import { type Container, dotsOf, replaceCovered } from '../../../core/causality/container.ts';
 import type { Actor, Dot } from '../../../core/causality/dot.ts';
@@ -12,10 +9,13 @@ import { pageKeyOf } from '../../../core/pages/page-keys.ts';
 import { pendingChange } from '../../../core/reduction/reconcile.ts';
 import { contentBytes } from '../../../core/versions/sibling-stats.ts';
 import { decodeVersion, encodeVersion, NO_CONTENT } from '../../../core/versions/version.ts';
-import { checkNotDeleted } from '../../../replica/deleted-buckets.ts';
-import type { KeyAddress } from '../../../replica/messages/key-address.ts';
-import { checkBackpressure } from '../../../replica/preconditions.ts';
-import { isGrowth } from '../../../replica/writes/capacity-guard.ts';
+import { StoreError } from '../../../platform/contracts/errors.ts';
+import type { Sequence, SpaceClaim } from '../../../platform/contracts/ports.ts';
+import type { CoordinatorDeps } from '../../../replication/coordinator/coordinator-deps.ts';
+import { checkNotDeleted } from '../../../replication/replica/deleted-buckets.ts';
+import type { KeyAddress } from '../../../replication/replica/messages/key-address.ts';
+import { checkBackpressure } from '../../../replication/replica/preconditions.ts';
+import { isGrowth } from '../../../replication/replica/writes/capacity-guard.ts';
 import { type Ballot, readBallot, writeBallot } from '../../linearizable/paxos/ballot.ts';
 
 /** Decides how much of a disk's reserve the pages may use. */

@@ -3,16 +3,16 @@
  * values that are computed outside a Paxos round and at any node, such as the copy of another key.
  */
 
-import { StoreError } from '../../../contracts/errors.ts';
-import type { StagedPages } from '../../../contracts/page-access.ts';
-import { requireView } from '../../../coordinator/coordinator-deps.ts';
-import { askNodes } from '../../../coordinator/driver/ask-nodes.ts';
 import { type Timestamp, timestampAt, timestampMs } from '../../../core/causality/timestamp.ts';
 import type { ObjectKey, Partition } from '../../../core/ids.ts';
 import type { Page } from '../../../core/pages/page.ts';
-import { type KeyAddress, readAddress, writeAddress } from '../../../replica/messages/key-address.ts';
-import type { RequestHandler } from '../../../rpc/incoming.ts';
-import { defineMethod } from '../../../rpc/method.ts';
+import { StoreError } from '../../../platform/contracts/errors.ts';
+import type { StagedPages } from '../../../platform/contracts/page-access.ts';
+import type { RequestHandler } from '../../../platform/rpc/incoming.ts';
+import { defineMethod } from '../../../platform/rpc/method.ts';
+import { requireView } from '../../../replication/coordinator/coordinator-deps.ts';
+import { askNodes } from '../../../replication/coordinator/driver/ask-nodes.ts';
+import { type KeyAddress, readAddress, writeAddress } from '../../../replication/replica/messages/key-address.ts';
 import { ballotAt } from '../../linearizable/paxos/ballot.ts';
 import { birthOfPages, leaseEnded } from '../../linearizable/paxos/page-lease.ts';
 import type { AcceptorCalls } from '../../linearizable/proposer/acceptor-calls.ts';

@@ -1,9 +1,9 @@
 /** Paged values for clients that know only whole ones. They must never get a head. */
 
-import { StoreError } from '../../../contracts/errors.ts';
-import type { PageAccess } from '../../../contracts/page-access.ts';
-import type { GetResult, SiblingView } from '../../../coordinator/api.ts';
 import { totalsOfHead } from '../../../core/pages/head.ts';
+import { StoreError } from '../../../platform/contracts/errors.ts';
+import type { PageAccess } from '../../../platform/contracts/page-access.ts';
+import type { GetResult, SiblingView } from '../../../replication/coordinator/api.ts';
 import { CONTENT_TYPES, jsonParts } from '../types/json-form.ts';
 import { valueIn } from '../types/stored-value.ts';
 import { type Collection, sizeOf } from '../types/value.ts';

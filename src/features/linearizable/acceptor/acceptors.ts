@@ -1,5 +1,3 @@
-import { StoreError } from '../../../contracts/errors.ts';
-import type { Sequence, Store } from '../../../contracts/ports.ts';
 import type { Container } from '../../../core/causality/container.ts';
 import type { Actor, Dot } from '../../../core/causality/dot.ts';
 import { type DotSet, dotSetOf } from '../../../core/causality/dot-set.ts';
@@ -9,14 +7,16 @@ import { consistencyOf } from '../../../core/cluster/bucket-properties.ts';
 import { bucketOf, type Epoch, type ObjectKey, type Partition } from '../../../core/ids.ts';
 import { acceptedIn } from '../../../core/reduction/linearizable.ts';
 import { pendingChange } from '../../../core/reduction/reconcile.ts';
-import type { MembershipView } from '../../../membership/membership-view.ts';
-import type { ServingState } from '../../../membership/serving-state.ts';
-import { checkNotDeleted } from '../../../replica/deleted-buckets.ts';
-import type { HybridClock } from '../../../replica/hybrid-clock.ts';
-import type { KeyAddress } from '../../../replica/messages/key-address.ts';
-import type { PartitionReplica } from '../../../replica/partition/partition-replica.ts';
-import { type Admit, checkBackpressure } from '../../../replica/preconditions.ts';
-import type { Replicas } from '../../../replica/replicas.ts';
+import { StoreError } from '../../../platform/contracts/errors.ts';
+import type { Sequence, Store } from '../../../platform/contracts/ports.ts';
+import type { MembershipView } from '../../../replication/membership/membership-view.ts';
+import type { ServingState } from '../../../replication/membership/serving-state.ts';
+import { checkNotDeleted } from '../../../replication/replica/deleted-buckets.ts';
+import type { HybridClock } from '../../../replication/replica/hybrid-clock.ts';
+import type { KeyAddress } from '../../../replication/replica/messages/key-address.ts';
+import type { PartitionReplica } from '../../../replication/replica/partition/partition-replica.ts';
+import { type Admit, checkBackpressure } from '../../../replication/replica/preconditions.ts';
+import type { Replicas } from '../../../replication/replica/replicas.ts';
 import {
   type AcceptorState,
   acceptNack,

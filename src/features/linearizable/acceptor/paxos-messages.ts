@@ -7,16 +7,16 @@
  *     floor    a timestamp, for a partition -> the owner's causal clock, once it rejects all ballots up to it
  */
 
-import type { Sequence, Store } from '../../../contracts/ports.ts';
 import { type ByteReader, ByteWriter, DecodeError } from '../../../core/bytes.ts';
 import { readDot, writeDot } from '../../../core/causality/dot.ts';
 import { writeDotSet } from '../../../core/causality/dot-set.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
 import { type Epoch, epoch, type Partition, partition } from '../../../core/ids.ts';
-import { type KeyAddress, readAddress, writeAddress } from '../../../replica/messages/key-address.ts';
-import type { Calls } from '../../../rpc/calls.ts';
-import { defineMethod } from '../../../rpc/method.ts';
+import type { Sequence, Store } from '../../../platform/contracts/ports.ts';
+import type { Calls } from '../../../platform/rpc/calls.ts';
+import { defineMethod } from '../../../platform/rpc/method.ts';
+import { type KeyAddress, readAddress, writeAddress } from '../../../replication/replica/messages/key-address.ts';
 import type { PromiseReply } from '../paxos/acceptor.ts';
 import { compareToBaseline, expandReply } from '../paxos/acceptor.ts';
 import { type Ballot, isNack, NO_BALLOT, readBallot, writeBallot } from '../paxos/ballot.ts';

@@ -3,7 +3,7 @@ import { ballot } from '../../../../test/support/paxos.ts';
 import { openTestStore, type TestStore } from '../../../../test/support/storage.ts';
 import { NO_TIMESTAMP } from '../../../core/causality/timestamp.ts';
 import { objectKey, partition } from '../../../core/ids.ts';
-import { HybridClock } from '../../../replica/hybrid-clock.ts';
+import { HybridClock } from '../../../replication/replica/hybrid-clock.ts';
 import { type Ballot, NO_BALLOT } from '../paxos/ballot.ts';
 import { PromiseStore } from './promise-store.ts';
 

@@ -1,10 +1,10 @@
-import type { Clock, Logger, Store } from '../../../contracts/ports.ts';
 import { formatDot } from '../../../core/causality/dot.ts';
 import { type Timestamp, timestampAt } from '../../../core/causality/timestamp.ts';
 import { RECEIPTS_MS } from '../../../core/idempotency/receipts.ts';
 import type { ObjectKey } from '../../../core/ids.ts';
-import { rethrowIfBug } from '../../../replica/partition/record-errors.ts';
-import { PeriodicTask } from '../../../scheduling/periodic-task.ts';
+import type { Clock, Logger, Store } from '../../../platform/contracts/ports.ts';
+import { PeriodicTask } from '../../../platform/scheduling/periodic-task.ts';
+import { rethrowIfBug } from '../../../replication/replica/partition/record-errors.ts';
 import { type ChunkId, ReceiptChunk } from '../paxos/receipt-chunk.ts';
 
 /** `receipts/TIMESTAMP/DOT/OBJECT-KEY`. In the order of time, so that records are added at one end and go at the other. */

@@ -6,7 +6,7 @@ import { NO_TIMESTAMP, timestampAt } from '../../../core/causality/timestamp.ts'
 import { RECEIPTS_MS } from '../../../core/idempotency/receipts.ts';
 import { objectKey } from '../../../core/ids.ts';
 import { GENERATED_PREFIX } from '../../../core/versions/receipt.ts';
-import { loadHashes } from '../../../system/hash.ts';
+import { loadHashes } from '../../../platform/system/hash.ts';
 import { receiptOf } from '../paxos/linearizable-write.ts';
 import { Origins } from '../paxos/origins.ts';
 import { nextChunk, type ReceiptChunk } from '../paxos/receipt-chunk.ts';

@@ -4,9 +4,9 @@
  * proposer applies the put only if the key's ballots have not reached that birth, which holds whatever the clocks do.
  */
 
-import { StoreError } from '../../../contracts/errors.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { type Timestamp, timestampAt } from '../../../core/causality/timestamp.ts';
+import { StoreError } from '../../../platform/contracts/errors.ts';
 import { CLOCK_SKEW_MS_MAX } from './acceptor.ts';
 import { ballotOf } from './ballot.ts';
 

@@ -1,14 +1,14 @@
-import { messageOf, StoreError } from '../../../contracts/errors.ts';
-import type { CoordinatorDeps } from '../../../coordinator/coordinator-deps.ts';
-import { requireView } from '../../../coordinator/coordinator-deps.ts';
-import type { Channel } from '../../../coordinator/driver/channel.ts';
 import { ByteWriter } from '../../../core/bytes.ts';
 import { HedgeDelay, PROMISES } from '../../../core/hedging/hedge-delay.ts';
 import type { NodeId, Partition } from '../../../core/ids.ts';
 import type { QuorumLevel } from '../../../core/quorum/quorum-spec.ts';
-import type { MembershipView } from '../../../membership/membership-view.ts';
-import type { KeyAddress } from '../../../replica/messages/key-address.ts';
-import { CallBatcher } from '../../../rpc/call-batcher.ts';
+import { messageOf, StoreError } from '../../../platform/contracts/errors.ts';
+import { CallBatcher } from '../../../platform/rpc/call-batcher.ts';
+import type { CoordinatorDeps } from '../../../replication/coordinator/coordinator-deps.ts';
+import { requireView } from '../../../replication/coordinator/coordinator-deps.ts';
+import type { Channel } from '../../../replication/coordinator/driver/channel.ts';
+import type { MembershipView } from '../../../replication/membership/membership-view.ts';
+import type { KeyAddress } from '../../../replication/replica/messages/key-address.ts';
 import {
   ACCEPT,
   PREPARE,

@@ -1,4 +1,4 @@
-import type { HybridClock } from '../../../replica/hybrid-clock.ts';
+import type { HybridClock } from '../../../replication/replica/hybrid-clock.ts';
 import type { AcceptorCalls } from './acceptor-calls.ts';
 import type { LinearizableKey } from './key-queues.ts';
 

@@ -1,9 +1,9 @@
-import type { Timer } from '../../../contracts/ports.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP } from '../../../core/causality/timestamp.ts';
 import { consistencyOf } from '../../../core/cluster/bucket-properties.ts';
 import { bucketOf, type ObjectKey, type Partition } from '../../../core/ids.ts';
 import { acceptedIn } from '../../../core/reduction/linearizable.ts';
+import type { Timer } from '../../../platform/contracts/ports.ts';
 import { hasExpired } from '../paxos/linearizable-write.ts';
 import { enqueueRequest, type ProposerDeps } from '../requests/proposers.ts';
 

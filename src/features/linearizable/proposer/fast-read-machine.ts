@@ -1,7 +1,7 @@
-import type { QuorumReport } from '../../../coordinator/api.ts';
-import { NO_EFFECTS, type RequestEvent } from '../../../coordinator/driver/machine.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { NodeId } from '../../../core/ids.ts';
+import type { QuorumReport } from '../../../replication/coordinator/api.ts';
+import { NO_EFFECTS, type RequestEvent } from '../../../replication/coordinator/driver/machine.ts';
 import type { PromiseReply } from '../paxos/acceptor.ts';
 import { isNack } from '../paxos/ballot.ts';
 import { hasExpired } from '../paxos/linearizable-write.ts';

@@ -1,12 +1,12 @@
-import { StoreError, tryStore } from '../../../contracts/errors.ts';
-import type { Clock, Store, Timer } from '../../../contracts/ports.ts';
-import type { OutcomeListener, QuorumReport } from '../../../coordinator/api.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
 import type { Epoch, ObjectKey } from '../../../core/ids.ts';
 import { PATCH_STEP_BYTES } from '../../../core/patches/patch.ts';
 import type { QuorumLevel } from '../../../core/quorum/quorum-spec.ts';
-import type { KeyAddress } from '../../../replica/messages/key-address.ts';
+import { StoreError, tryStore } from '../../../platform/contracts/errors.ts';
+import type { Clock, Store, Timer } from '../../../platform/contracts/ports.ts';
+import type { OutcomeListener, QuorumReport } from '../../../replication/coordinator/api.ts';
+import type { KeyAddress } from '../../../replication/replica/messages/key-address.ts';
 import type { Verdict } from '../paxos/linearizable-write.ts';
 import type { ProposedRequest } from '../paxos/proposer.ts';
 import type { ProposedReply } from '../paxos/updates.ts';

@@ -2,7 +2,7 @@ import { setImmediate as endOfTick } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../../test/support/manual-clock.ts';
 import { patchWith } from '../../../../test/support/requests.ts';
-import { TICK_BUDGET_MS, TickBudget } from '../../../scheduling/tick-budget.ts';
+import { TICK_BUDGET_MS, TickBudget } from '../../../platform/scheduling/tick-budget.ts';
 import { PatchUpdate } from '../paxos/patch-update.ts';
 import { computePatchesAhead } from './patches-ahead.ts';
 

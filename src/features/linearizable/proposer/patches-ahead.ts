@@ -8,7 +8,7 @@
 
 import type { CurrentValue } from '../../../core/key-change.ts';
 import { PATCH_STEP_BYTES } from '../../../core/patches/patch.ts';
-import type { TickBudget } from '../../../scheduling/tick-budget.ts';
+import type { TickBudget } from '../../../platform/scheduling/tick-budget.ts';
 import type { LinearizableWrite } from '../paxos/linearizable-write.ts';
 import { PatchUpdate } from '../paxos/patch-update.ts';
 

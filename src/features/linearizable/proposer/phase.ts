@@ -1,10 +1,10 @@
-import type { ErrorDetails } from '../../../contracts/errors.ts';
-import type { QuorumReport } from '../../../coordinator/api.ts';
-import type { Effect, Failed, Replied } from '../../../coordinator/driver/machine.ts';
-import { describeFullDisks } from '../../../coordinator/routing/request-plan.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { NodeId } from '../../../core/ids.ts';
-import type { KeyAddress } from '../../../replica/messages/key-address.ts';
+import type { ErrorDetails } from '../../../platform/contracts/errors.ts';
+import type { QuorumReport } from '../../../replication/coordinator/api.ts';
+import type { Effect, Failed, Replied } from '../../../replication/coordinator/driver/machine.ts';
+import { describeFullDisks } from '../../../replication/coordinator/routing/request-plan.ts';
+import type { KeyAddress } from '../../../replication/replica/messages/key-address.ts';
 import type { ReplyAfterFlush } from '../acceptor/acceptors.ts';
 import type { PromiseReply } from '../paxos/acceptor.ts';
 import type { Ballot } from '../paxos/ballot.ts';

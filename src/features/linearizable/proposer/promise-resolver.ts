@@ -1,4 +1,3 @@
-import { StoreError } from '../../../contracts/errors.ts';
 import { backoffMs } from '../../../core/backoff.ts';
 import { ByteWriter, tryDecode } from '../../../core/bytes.ts';
 import { type DotSet, isSubset, readDotSet } from '../../../core/causality/dot-set.ts';
@@ -7,9 +6,10 @@ import { consistencyOf } from '../../../core/cluster/bucket-properties.ts';
 import { bucketOf, type Epoch, keyOf, type NodeId, type ObjectKey, type Partition } from '../../../core/ids.ts';
 import { acceptedIn } from '../../../core/reduction/linearizable.ts';
 import { TIMEOUT_MS_MAX } from '../../../core/timeout.ts';
-import type { MembershipView } from '../../../membership/membership-view.ts';
-import { rethrowIfBug, tryRead } from '../../../replica/partition/record-errors.ts';
-import { PeriodicTask } from '../../../scheduling/periodic-task.ts';
+import { StoreError } from '../../../platform/contracts/errors.ts';
+import { PeriodicTask } from '../../../platform/scheduling/periodic-task.ts';
+import type { MembershipView } from '../../../replication/membership/membership-view.ts';
+import { rethrowIfBug, tryRead } from '../../../replication/replica/partition/record-errors.ts';
 import { RAISE_FLOOR, writeFloorRequest } from '../acceptor/paxos-messages.ts';
 import type { PromiseStore } from '../acceptor/promise-store.ts';
 import { ballotOf, compareBallots } from '../paxos/ballot.ts';

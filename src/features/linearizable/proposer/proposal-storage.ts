@@ -1,12 +1,12 @@
-import { StoreError } from '../../../contracts/errors.ts';
-import type { CoordinatorDeps } from '../../../coordinator/coordinator-deps.ts';
 import { EMPTY_CONTAINER } from '../../../core/causality/container.ts';
 import type { Sibling, Siblings } from '../../../core/causality/sibling-list.ts';
 import type { NodeId } from '../../../core/ids.ts';
 import type { Page } from '../../../core/pages/page.ts';
 import { isAbsent } from '../../../core/reduction/linearizable.ts';
-import type { KeyAddress } from '../../../replica/messages/key-address.ts';
-import { isGrowth } from '../../../replica/writes/capacity-guard.ts';
+import { StoreError } from '../../../platform/contracts/errors.ts';
+import type { CoordinatorDeps } from '../../../replication/coordinator/coordinator-deps.ts';
+import type { KeyAddress } from '../../../replication/replica/messages/key-address.ts';
+import { isGrowth } from '../../../replication/replica/writes/capacity-guard.ts';
 import type { Ballot } from '../paxos/ballot.ts';
 import type { Electorate } from '../paxos/electorate.ts';
 import type { PageDrafts } from '../paxos/updates.ts';

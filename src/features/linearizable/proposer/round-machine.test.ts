@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ballot, knowing, put, request, versionBy } from '../../../../test/support/paxos.ts';
-import { StoreError } from '../../../contracts/errors.ts';
 import { epoch, nodeId, objectKey, partition } from '../../../core/ids.ts';
+import { StoreError } from '../../../platform/contracts/errors.ts';
 import { Electorate } from '../paxos/electorate.ts';
 import { type Proposing, RoundMachine } from './round-machine.ts';
 

@@ -1,11 +1,11 @@
 /** Counters in linearizable buckets, at the node that receives their requests. */
 
-import { StoreError } from '../../../contracts/errors.ts';
-import type { SiblingView } from '../../../coordinator/api.ts';
-import type { CoordinatorDeps } from '../../../coordinator/coordinator-deps.ts';
 import { sameDot } from '../../../core/causality/dot.ts';
 import { type ObjectKey, objectKey } from '../../../core/ids.ts';
 import type { Operate } from '../../../core/key-change.ts';
+import { StoreError } from '../../../platform/contracts/errors.ts';
+import type { SiblingView } from '../../../replication/coordinator/api.ts';
+import type { CoordinatorDeps } from '../../../replication/coordinator/coordinator-deps.ts';
 import { COUNTER_TYPE, countIn, IncrementUpdate, type UpdateSettings } from '../paxos/increment-update.ts';
 import { OutOfBounds } from './precondition-failed.ts';
 

@@ -1,13 +1,5 @@
 /** How an attempt reaches its proposer, on this node or another, and how the outcome comes back. */
 
-import type { Channel, LocalListener } from '../../../coordinator/driver/channel.ts';
-import {
-  coordinatorHandler,
-  readForwardedError,
-  readTimings,
-  writeTimings,
-} from '../../../coordinator/forwarded-messages.ts';
-import { requireKnownQuorum } from '../../../coordinator/routing/request-plan.ts';
 import { type ByteReader, type ByteWriter, DecodeError } from '../../../core/bytes.ts';
 import { type Dot, readDot, writeDot } from '../../../core/causality/dot.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
@@ -17,11 +9,19 @@ import type { Epoch, NodeId } from '../../../core/ids.ts';
 import { DELETE, type DecodeUpdate, type Put, type Update } from '../../../core/key-change.ts';
 import { LEVEL_WORDS, parseLevel } from '../../../core/quorum/quorum-spec.ts';
 import { decodeVersion, encodeVersion, NO_CONTENT } from '../../../core/versions/version.ts';
-import type { MembershipView } from '../../../membership/membership-view.ts';
-import { readAddress, writeAddress } from '../../../replica/messages/key-address.ts';
-import type { CallDone } from '../../../rpc/calls.ts';
-import type { RequestHandler } from '../../../rpc/incoming.ts';
-import { defineMethod } from '../../../rpc/method.ts';
+import type { CallDone } from '../../../platform/rpc/calls.ts';
+import type { RequestHandler } from '../../../platform/rpc/incoming.ts';
+import { defineMethod } from '../../../platform/rpc/method.ts';
+import type { Channel, LocalListener } from '../../../replication/coordinator/driver/channel.ts';
+import {
+  coordinatorHandler,
+  readForwardedError,
+  readTimings,
+  writeTimings,
+} from '../../../replication/coordinator/forwarded-messages.ts';
+import { requireKnownQuorum } from '../../../replication/coordinator/routing/request-plan.ts';
+import type { MembershipView } from '../../../replication/membership/membership-view.ts';
+import { readAddress, writeAddress } from '../../../replication/replica/messages/key-address.ts';
 import { isPatchWrite, type LinearizableWrite, VERDICTS } from '../paxos/linearizable-write.ts';
 import { hasLargeValue, type LinearizableTask, type ProposerReply } from '../proposer/key-queues.ts';
 import { enqueueRequest, type ProposerDeps } from './proposers.ts';

@@ -1,11 +1,11 @@
 /** Patches of JSON values, at the node that receives their requests. */
 
-import { StoreError } from '../../../contracts/errors.ts';
-import type { SiblingView, WriteRequest, WriteResult } from '../../../coordinator/api.ts';
 import { sameDot } from '../../../core/causality/dot.ts';
 import { type ObjectKey, objectKey } from '../../../core/ids.ts';
 import { invariant } from '../../../core/invariant.ts';
 import type { Patch } from '../../../core/patches/patch.ts';
+import { StoreError } from '../../../platform/contracts/errors.ts';
+import type { SiblingView, WriteRequest, WriteResult } from '../../../replication/coordinator/api.ts';
 import { type PatchSettings, PatchUpdate, readRefusal } from '../paxos/patch-update.ts';
 import type { LinearizableOutcome } from '../proposer/key-queues.ts';
 import { type CounterDeps, updateSettings } from './counters.ts';

@@ -1,5 +1,5 @@
-import { StoreError } from '../../../contracts/errors.ts';
-import type { SiblingView } from '../../../coordinator/api.ts';
+import { StoreError } from '../../../platform/contracts/errors.ts';
+import type { SiblingView } from '../../../replication/coordinator/api.ts';
 
 export class PreconditionFailed extends StoreError {
   constructor(

@@ -1,15 +1,15 @@
-import { StoreError } from '../../../contracts/errors.ts';
-import type { OutcomeListener } from '../../../coordinator/api.ts';
-import type { CoordinatorDeps } from '../../../coordinator/coordinator-deps.ts';
-import { drive } from '../../../coordinator/driver/driver.ts';
 import { HedgeDelay, type HedgePolicy, WRITES } from '../../../core/hedging/hedge-delay.ts';
 import type { NodeId, Partition } from '../../../core/ids.ts';
 import type { CurrentValue, DecodeUpdate } from '../../../core/key-change.ts';
 import { isAbsent } from '../../../core/reduction/linearizable.ts';
 import { decodeVersion } from '../../../core/versions/version.ts';
-import type { MembershipView } from '../../../membership/membership-view.ts';
-import { tryRead } from '../../../replica/partition/record-errors.ts';
-import type { CallBatcher } from '../../../rpc/call-batcher.ts';
+import { StoreError } from '../../../platform/contracts/errors.ts';
+import type { CallBatcher } from '../../../platform/rpc/call-batcher.ts';
+import type { OutcomeListener } from '../../../replication/coordinator/api.ts';
+import type { CoordinatorDeps } from '../../../replication/coordinator/coordinator-deps.ts';
+import { drive } from '../../../replication/coordinator/driver/driver.ts';
+import type { MembershipView } from '../../../replication/membership/membership-view.ts';
+import { tryRead } from '../../../replication/replica/partition/record-errors.ts';
 import { isPatchWrite, type LinearizableWrite } from '../paxos/linearizable-write.ts';
 import type { AcceptorCalls } from '../proposer/acceptor-calls.ts';
 import {

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { ballot, put, swapFor, versionBy } from '../../../../test/support/paxos.ts';
-import { StoreError } from '../../../contracts/errors.ts';
-import type { Failed, RequestEvent } from '../../../coordinator/driver/machine.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
 import { epoch, type NodeId, nodeId, objectKey, partition } from '../../../core/ids.ts';
+import { StoreError } from '../../../platform/contracts/errors.ts';
+import type { Failed, RequestEvent } from '../../../replication/coordinator/driver/machine.ts';
 import { NO_BALLOT } from '../paxos/ballot.ts';
 import { Electorate } from '../paxos/electorate.ts';
 import { FastReadMachine } from '../proposer/fast-read-machine.ts';

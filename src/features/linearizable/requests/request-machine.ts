@@ -9,19 +9,19 @@
  * 5. The write gets a new origin only if no attempt with the old one has applied it, and none can.
  */
 
-import { type ErrorCode, StoreError } from '../../../contracts/errors.ts';
+import { sameDot } from '../../../core/causality/dot.ts';
+import type { Sibling } from '../../../core/causality/sibling-list.ts';
+import type { Timestamp } from '../../../core/causality/timestamp.ts';
+import type { NodeId } from '../../../core/ids.ts';
+import { isAbsent } from '../../../core/reduction/linearizable.ts';
+import { type ErrorCode, StoreError } from '../../../platform/contracts/errors.ts';
 import {
   type Effect,
   type Failed,
   type Machine,
   NO_EFFECTS,
   type RequestEvent,
-} from '../../../coordinator/driver/machine.ts';
-import { sameDot } from '../../../core/causality/dot.ts';
-import type { Sibling } from '../../../core/causality/sibling-list.ts';
-import type { Timestamp } from '../../../core/causality/timestamp.ts';
-import type { NodeId } from '../../../core/ids.ts';
-import { isAbsent } from '../../../core/reduction/linearizable.ts';
+} from '../../../replication/coordinator/driver/machine.ts';
 import { type LinearizableWrite, receiptOf, writeDotOf } from '../paxos/linearizable-write.ts';
 import type { ProposedReply } from '../paxos/updates.ts';
 import type { FastReadMachine } from '../proposer/fast-read-machine.ts';

@@ -1,13 +1,5 @@
 /** Requests for keys of linearizable buckets, at the node that receives them from clients. */
 
-import { StoreError } from '../../../contracts/errors.ts';
-import type { PageAccess, StagedPages } from '../../../contracts/page-access.ts';
-import type { GetRequest, GetResult, SiblingView, WriteRequest, WriteResult } from '../../../coordinator/api.ts';
-import { requireView, ttlMsOf } from '../../../coordinator/coordinator-deps.ts';
-import { drive } from '../../../coordinator/driver/driver.ts';
-import { requireClientView } from '../../../coordinator/outdated-view.ts';
-import { requireQuorum } from '../../../coordinator/routing/request-plan.ts';
-import { siblingView } from '../../../coordinator/visible-siblings.ts';
 import { sameDot } from '../../../core/causality/dot.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import {
@@ -29,10 +21,24 @@ import { PATCH_STEP_BYTES } from '../../../core/patches/patch.ts';
 import type { QuorumLevel } from '../../../core/quorum/quorum-spec.ts';
 import { isAbsent } from '../../../core/reduction/linearizable.ts';
 import { NO_CONTENT } from '../../../core/versions/version.ts';
-import type { MembershipView } from '../../../membership/membership-view.ts';
-import { checkNotDeleting } from '../../../replica/deleted-buckets.ts';
-import type { NewVersions } from '../../../replica/writes/new-versions.ts';
-import { isRejection } from '../../../rpc/transport/rejection.ts';
+import { StoreError } from '../../../platform/contracts/errors.ts';
+import type { PageAccess, StagedPages } from '../../../platform/contracts/page-access.ts';
+import { isRejection } from '../../../platform/rpc/transport/rejection.ts';
+import type {
+  GetRequest,
+  GetResult,
+  SiblingView,
+  WriteRequest,
+  WriteResult,
+} from '../../../replication/coordinator/api.ts';
+import { requireView, ttlMsOf } from '../../../replication/coordinator/coordinator-deps.ts';
+import { drive } from '../../../replication/coordinator/driver/driver.ts';
+import { requireClientView } from '../../../replication/coordinator/outdated-view.ts';
+import { requireQuorum } from '../../../replication/coordinator/routing/request-plan.ts';
+import { siblingView } from '../../../replication/coordinator/visible-siblings.ts';
+import type { MembershipView } from '../../../replication/membership/membership-view.ts';
+import { checkNotDeleting } from '../../../replication/replica/deleted-buckets.ts';
+import type { NewVersions } from '../../../replication/replica/writes/new-versions.ts';
 import { mayBeChosenLater } from '../paxos/acceptor.ts';
 import { IncrementUpdate } from '../paxos/increment-update.ts';
 import { isPatchWrite, type LinearizableWrite, lastWriteOf, receiptOf } from '../paxos/linearizable-write.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { StoreError } from '../../../contracts/errors.ts';
+import { StoreError } from '../../../platform/contracts/errors.ts';
 import { withUnknownOutcome } from './unknown-outcome.ts';
 
 test('an error about a missed quorum stops claiming that nothing was changed', () => {

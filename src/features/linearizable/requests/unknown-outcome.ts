@@ -1,5 +1,5 @@
-import { StoreError } from '../../../contracts/errors.ts';
-import { isRejection, notApplied, Rejection } from '../../../rpc/transport/rejection.ts';
+import { StoreError } from '../../../platform/contracts/errors.ts';
+import { isRejection, notApplied, Rejection } from '../../../platform/rpc/transport/rejection.ts';
 
 export const UNCHANGED = 'nothing was changed';
 export const MAYBE_CHANGED = 'the write may have been applied';

@@ -1,10 +1,10 @@
-import { tryStore } from '../../../contracts/errors.ts';
-import type { CoordinatorDeps } from '../../../coordinator/coordinator-deps.ts';
 import { compareKeys, type ObjectKey, type Partition } from '../../../core/ids.ts';
 import { keyRange } from '../../../core/key-range.ts';
 import { isTombstoneRecord } from '../../../core/versions/tombstone.ts';
-import type { PacedJob, Pacer } from '../../../scheduling/pacer.ts';
-import { TICK_BUDGET_MS } from '../../../scheduling/tick-budget.ts';
+import { tryStore } from '../../../platform/contracts/errors.ts';
+import type { PacedJob, Pacer } from '../../../platform/scheduling/pacer.ts';
+import { TICK_BUDGET_MS } from '../../../platform/scheduling/tick-budget.ts';
+import type { CoordinatorDeps } from '../../../replication/coordinator/coordinator-deps.ts';
 import { isIntact, SCAN_BYTES } from '../key-source.ts';
 import type { BucketIndex } from './bucket-index.ts';
 

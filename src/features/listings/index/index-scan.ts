@@ -1,5 +1,5 @@
-import { type CoordinatorDeps, requireView } from '../../../coordinator/coordinator-deps.ts';
 import type { ObjectKey, Partition } from '../../../core/ids.ts';
+import { type CoordinatorDeps, requireView } from '../../../replication/coordinator/coordinator-deps.ts';
 import {
   canList,
   type KeySource,

@@ -1,9 +1,9 @@
-import { tryStore } from '../../../contracts/errors.ts';
-import type { Logger, Timer } from '../../../contracts/ports.ts';
 import type { Container } from '../../../core/causality/container.ts';
 import { bucketOf, type ObjectKey, type Partition } from '../../../core/ids.ts';
 import { sum } from '../../../core/lists.ts';
 import { hasOnlyTombstones } from '../../../core/versions/tombstone.ts';
+import { tryStore } from '../../../platform/contracts/errors.ts';
+import type { Logger, Timer } from '../../../platform/contracts/ports.ts';
 import { BucketIndex, ENTRY_BYTES } from './bucket-index.ts';
 import { type BuildDeps, type BuildPace, IndexBuild } from './index-build.ts';
 

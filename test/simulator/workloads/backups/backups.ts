@@ -1,5 +1,5 @@
-import { FatalError, StoreError } from '../../../../src/contracts/errors.ts';
 import { restoreBackup } from '../../../../src/features/backups/backup-transfer.ts';
+import { FatalError, StoreError } from '../../../../src/platform/contracts/errors.ts';
 import { MemoryStateTable } from '../../../support/memory-devices.ts';
 import type { Simulation } from '../../simulation.ts';
 import { roll } from '../../world/chance.ts';

@@ -1,4 +1,3 @@
-import { messageOf } from '../../../../src/contracts/errors.ts';
 import { timestampMs } from '../../../../src/core/causality/timestamp.ts';
 import { consistencyOf } from '../../../../src/core/cluster/bucket-properties.ts';
 import { bucketOf, keyOf, type ObjectKey } from '../../../../src/core/ids.ts';
@@ -7,6 +6,7 @@ import { lastTimestamp } from '../../../../src/core/reduction/reduction.ts';
 import { hasCrdtEntries } from '../../../../src/core/versions/encoded-version.ts';
 import { mergeBackups } from '../../../../src/features/backups/merged-backups.ts';
 import { type RestoredCluster, restoredCluster } from '../../../../src/features/backups/restored-cluster.ts';
+import { messageOf } from '../../../../src/platform/contracts/errors.ts';
 import { MemoryStateTable } from '../../../support/memory-devices.ts';
 import { get, put, remove, valuesOf } from '../../../support/requests.ts';
 import { seededRandom } from '../../../support/rpc-ports.ts';

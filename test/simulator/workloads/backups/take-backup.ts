@@ -1,4 +1,3 @@
-import type { Store } from '../../../../src/contracts/ports.ts';
 import { type DotSet, EMPTY_DOTS, isSubset, union } from '../../../../src/core/causality/dot-set.ts';
 import type { Sibling } from '../../../../src/core/causality/sibling-list.ts';
 import type { ObjectKey, Partition } from '../../../../src/core/ids.ts';
@@ -7,6 +6,7 @@ import { BackupReader } from '../../../../src/features/backups/backup-reader.ts'
 import { foundBackup, receiveBackup } from '../../../../src/features/backups/backup-transfer.ts';
 import type { FoundBackup } from '../../../../src/features/backups/restored-cluster.ts';
 import type { Node } from '../../../../src/node/node.ts';
+import type { Store } from '../../../../src/platform/contracts/ports.ts';
 import { MemoryStateTable } from '../../../support/memory-devices.ts';
 import { hintsOf, type Machine } from '../../world/machine.ts';
 import { siblingsOf } from '../../world/observed-store.ts';

@@ -1,5 +1,5 @@
-import { StoreError } from '../../../../src/contracts/errors.ts';
 import { CLOCK_SKEW_MS_MAX } from '../../../../src/features/linearizable/paxos/acceptor.ts';
+import { StoreError } from '../../../../src/platform/contracts/errors.ts';
 import { partitionBy } from '../../linearizability/model.ts';
 import type { Simulation } from '../../simulation.ts';
 import type { Machine } from '../../world/machine.ts';

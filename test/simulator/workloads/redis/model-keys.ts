@@ -1,9 +1,9 @@
 /** The state of the model: the keys of one group as plain values in memory, and how they expire. */
 import { plainValue } from '../../../../src/features/collections/types/json-form.ts';
 import { type Entry, NEVER } from '../../../../src/features/collections/types/value.ts';
-import { type Step, withCollection } from '../../../../src/redis/commands/command.ts';
-import { hashOf } from '../../../../src/redis/keys/hash-expiry.ts';
-import { applySteps } from '../../../../src/redis/keys/update.ts';
+import { type Step, withCollection } from '../../../../src/server/redis/commands/command.ts';
+import { hashOf } from '../../../../src/server/redis/keys/hash-expiry.ts';
+import { applySteps } from '../../../../src/server/redis/keys/update.ts';
 import { SHORT_LIFE_MS } from './redis-plan.ts';
 
 export interface Version {

@@ -12,15 +12,15 @@ import {
   replyWith,
   TAKE,
   takenIn,
-} from '../../../../src/redis/blocking/take.ts';
-import type { BlockingCall } from '../../../../src/redis/commands/blocking-call.ts';
-import type { Step } from '../../../../src/redis/commands/command.ts';
-import { CommandError, WRONG_TYPE } from '../../../../src/redis/commands/command-error.ts';
-import { COMMANDS_ON_KEYS } from '../../../../src/redis/commands/single-key.ts';
-import { KEY_ROWS, planOf } from '../../../../src/redis/dispatch/key-rows.ts';
-import type { KeyPlan, KeyStep } from '../../../../src/redis/keys/key-plan.ts';
-import { encodeReply, Failure, OK, type Reply } from '../../../../src/redis/protocol/reply.ts';
-import { EVAL } from '../../../../src/redis/scripts/lua-command.ts';
+} from '../../../../src/server/redis/blocking/take.ts';
+import type { BlockingCall } from '../../../../src/server/redis/commands/blocking-call.ts';
+import type { Step } from '../../../../src/server/redis/commands/command.ts';
+import { CommandError, WRONG_TYPE } from '../../../../src/server/redis/commands/command-error.ts';
+import { COMMANDS_ON_KEYS } from '../../../../src/server/redis/commands/single-key.ts';
+import { KEY_ROWS, planOf } from '../../../../src/server/redis/dispatch/key-rows.ts';
+import type { KeyPlan, KeyStep } from '../../../../src/server/redis/keys/key-plan.ts';
+import { encodeReply, Failure, OK, type Reply } from '../../../../src/server/redis/protocol/reply.ts';
+import { EVAL } from '../../../../src/server/redis/scripts/lua-command.ts';
 import { areReads, SCRIPT } from './command-templates.ts';
 import { type Phase, searchInterleavings, type Verdict } from './interleavings.ts';
 import { Access, Keys, type Period, type Version } from './model-keys.ts';

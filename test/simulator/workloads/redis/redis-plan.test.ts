@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { COMMANDS_ON_KEYS } from '../../../../src/redis/commands/single-key.ts';
-import { COMMANDS } from '../../../../src/redis/dispatch/command-table.ts';
-import { KEY_ROWS } from '../../../../src/redis/dispatch/key-rows.ts';
+import { COMMANDS_ON_KEYS } from '../../../../src/server/redis/commands/single-key.ts';
+import { COMMANDS } from '../../../../src/server/redis/dispatch/command-table.ts';
+import { KEY_ROWS } from '../../../../src/server/redis/dispatch/key-rows.ts';
 import { drawPlan } from '../../planning/draw-plan.ts';
 import { drawFeatures } from '../../planning/swarm.ts';
 

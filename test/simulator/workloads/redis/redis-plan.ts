@@ -1,5 +1,5 @@
 import type { ValueType } from '../../../../src/features/collections/types/value.ts';
-import { sha1 } from '../../../../src/redis/scripts/lua-command.ts';
+import { sha1 } from '../../../../src/server/redis/scripts/lua-command.ts';
 import { shapeForPages } from '../../planning/collection-plan.ts';
 import type { Plan } from '../../planning/plan.ts';
 import { seedOf } from '../../planning/swarm.ts';

@@ -1,11 +1,11 @@
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { Registry } from 'prom-client';
-import { configuredLimits } from '../../../../src/http/http-limits.ts';
-import { Connection, type ConnectionDeps } from '../../../../src/redis/connection/connection.ts';
-import { RedisServer } from '../../../../src/redis/server.ts';
-import { TickBudget } from '../../../../src/scheduling/tick-budget.ts';
-import { Service } from '../../../../src/serving/service.ts';
+import { TickBudget } from '../../../../src/platform/scheduling/tick-budget.ts';
+import { configuredLimits } from '../../../../src/server/http/http-limits.ts';
+import { Connection, type ConnectionDeps } from '../../../../src/server/redis/connection/connection.ts';
+import { RedisServer } from '../../../../src/server/redis/server.ts';
+import { Service } from '../../../../src/server/serving/service.ts';
 import { encoded } from '../../../support/redis-server.ts';
 import type { Machine, Serving } from '../../world/machine.ts';
 import type { Group, Words } from './redis-plan.ts';

@@ -3,7 +3,7 @@ import { Dictionary } from '../../../../src/features/collections/types/dictionar
 import { List } from '../../../../src/features/collections/types/list.ts';
 import { type Scored, SortedSet } from '../../../../src/features/collections/types/sorted-set.ts';
 import { type Entry, NEVER, sizeOf, type Value } from '../../../../src/features/collections/types/value.ts';
-import { asType, type Outcome } from '../../../../src/redis/commands/command.ts';
+import { asType, type Outcome } from '../../../../src/server/redis/commands/command.ts';
 import type { Words } from './redis-plan.ts';
 
 type Found = Entry | undefined;

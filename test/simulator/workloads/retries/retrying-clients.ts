@@ -1,10 +1,10 @@
-import { StoreError } from '../../../../src/contracts/errors.ts';
-import type { GetResult, QuorumReport, WriteResult } from '../../../../src/coordinator/api.ts';
 import { formatDot, sameDot } from '../../../../src/core/causality/dot.ts';
 import { timestampMs } from '../../../../src/core/causality/timestamp.ts';
 import { type DecodedEntry, decodeEntries } from '../../../../src/core/crdt/entries.ts';
 import { bucketOf, keyOf, type ObjectKey, objectKey } from '../../../../src/core/ids.ts';
 import { DELETE } from '../../../../src/core/key-change.ts';
+import { StoreError } from '../../../../src/platform/contracts/errors.ts';
+import type { GetResult, QuorumReport, WriteResult } from '../../../../src/replication/coordinator/api.ts';
 import { awaitDeletedDuplicates } from '../../checkers/receipts.ts';
 import { linksOf } from '../../planning/links.ts';
 import { type Simulation, textOf } from '../../simulation.ts';

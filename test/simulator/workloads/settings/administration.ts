@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { NodeApi } from '../../../../src/admin/api.ts';
-import { StoreError } from '../../../../src/contracts/errors.ts';
+import { StoreError } from '../../../../src/platform/contracts/errors.ts';
 import { checkLinearizable, describeViolation } from '../../linearizability/check-linearizable.ts';
 import type { Model, Operation } from '../../linearizability/model.ts';
 import type { Simulation } from '../../simulation.ts';

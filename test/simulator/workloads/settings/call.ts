@@ -1,6 +1,6 @@
-import { StoreError } from '../../../../src/contracts/errors.ts';
-import type { GetResult } from '../../../../src/coordinator/api.ts';
 import type { KeyChange } from '../../../../src/core/key-change.ts';
+import { StoreError } from '../../../../src/platform/contracts/errors.ts';
+import type { GetResult } from '../../../../src/replication/coordinator/api.ts';
 import { get } from '../../../support/requests.ts';
 import type { Simulation } from '../../simulation.ts';
 import type { Dice } from '../../world/chance.ts';

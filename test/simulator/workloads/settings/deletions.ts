@@ -1,6 +1,6 @@
-import type { GetResult, WriteResult } from '../../../../src/coordinator/api.ts';
 import { type BucketProperties, consistencyOf } from '../../../../src/core/cluster/bucket-properties.ts';
 import { bucketOf, keyOf, type ObjectKey } from '../../../../src/core/ids.ts';
+import type { GetResult, WriteResult } from '../../../../src/replication/coordinator/api.ts';
 import { changeTo, put } from '../../../support/requests.ts';
 import type { Simulation } from '../../simulation.ts';
 import { hintsOf, type Serving } from '../../world/machine.ts';

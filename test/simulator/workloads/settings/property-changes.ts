@@ -1,6 +1,6 @@
-import type { GetResult, QuorumReport } from '../../../../src/coordinator/api.ts';
 import { bucketOf, epoch, keyOf } from '../../../../src/core/ids.ts';
 import type { QuorumLevel } from '../../../../src/core/quorum/quorum-spec.ts';
+import type { GetResult, QuorumReport } from '../../../../src/replication/coordinator/api.ts';
 import { changeTo, put } from '../../../support/requests.ts';
 import type { Simulation } from '../../simulation.ts';
 import type { Machine } from '../../world/machine.ts';

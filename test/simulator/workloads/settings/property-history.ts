@@ -1,5 +1,5 @@
-import type { GetResult, SiblingView } from '../../../../src/coordinator/api.ts';
 import { type BucketProperties, parseTtl, UNLIMITED } from '../../../../src/core/cluster/bucket-properties.ts';
+import type { GetResult, SiblingView } from '../../../../src/replication/coordinator/api.ts';
 import type { Verdict } from './bucket-workload.ts';
 import { type Call, isDone, precedes, textsIn } from './call.ts';
 import type { ClockBounds } from './clock-bounds.ts';

@@ -1,6 +1,6 @@
-import type { GetResult, SiblingView } from '../../../../src/coordinator/api.ts';
 import { UNLIMITED } from '../../../../src/core/cluster/bucket-properties.ts';
-import { SKEW_MS_MAX } from '../../../../src/membership/failure-detection/peer-clocks.ts';
+import type { GetResult, SiblingView } from '../../../../src/replication/coordinator/api.ts';
+import { SKEW_MS_MAX } from '../../../../src/replication/membership/failure-detection/peer-clocks.ts';
 import type { Verdict } from './bucket-workload.ts';
 import { type Call, intersect, isDone, precedes, type Quorums, textsIn } from './call.ts';
 import type { ClockBounds } from './clock-bounds.ts';

@@ -1,9 +1,9 @@
-import type { WriteRequest } from '../../../../src/coordinator/api.ts';
 import { UNLIMITED } from '../../../../src/core/cluster/bucket-properties.ts';
 import { bucketOf, keyOf, type ObjectKey, objectKey } from '../../../../src/core/ids.ts';
 import { TOUCH } from '../../../../src/core/key-change.ts';
 import { isLinearizable, isTombstone } from '../../../../src/core/versions/encoded-version.ts';
-import { SKEW_MS_MAX } from '../../../../src/membership/failure-detection/peer-clocks.ts';
+import type { WriteRequest } from '../../../../src/replication/coordinator/api.ts';
+import { SKEW_MS_MAX } from '../../../../src/replication/membership/failure-detection/peer-clocks.ts';
 import { remove } from '../../../support/crdts.ts';
 import { changeTo, put } from '../../../support/requests.ts';
 import { ownedContainers } from '../../checkers/stored-data.ts';

@@ -1,8 +1,8 @@
-import { StoreError } from '../../../../src/contracts/errors.ts';
-import type { StagedPages } from '../../../../src/contracts/page-access.ts';
 import { objectKey } from '../../../../src/core/ids.ts';
 import { invariant } from '../../../../src/core/invariant.ts';
-import { Contents } from '../../../../src/redis/procedures/contents.ts';
+import { StoreError } from '../../../../src/platform/contracts/errors.ts';
+import type { StagedPages } from '../../../../src/platform/contracts/page-access.ts';
+import { Contents } from '../../../../src/server/redis/procedures/contents.ts';
 import { type RedisCommand, redisUpdate } from '../../../support/redis-updates.ts';
 import { isStateEverywhere } from '../../checkers/at-rest.ts';
 import { expectAllPages } from '../../checkers/collections.ts';

@@ -1,0 +1,176 @@
+import { ByteReader, DecodeError } from '../../core/bytes.ts';
+import { type Epoch, epoch as epochOf, type NodeId } from '../../core/ids.ts';
+import { InvariantViolation, invariant } from '../../core/invariant.ts';
+import { FatalError, messageOf, type PeerError, StoreError } from '../contracts/errors.ts';
+import type { Clock, Logger, Store } from '../contracts/ports.ts';
+import type { Method } from './method.ts';
+
+/** `body` is valid during the call only: copy what is kept. If it throws or rejects, the caller gets a failure. */
+export type RequestHandler = (body: ByteReader, request: IncomingRequest) => void | Promise<void>;
+
+export type NoticeHandler = (from: NodeId, body: ByteReader) => void;
+
+export interface ReplySender {
+  sendReply(request: IncomingRequest, body: Uint8Array): void;
+  sendFailure(request: IncomingRequest, error: PeerError): void;
+}
+
+/** A tenth of a request's time is reserved for the reply's way back, but no more than this. */
+const REPLY_MS_MAX = 50;
+/** The same for a reply to batched requests: if it were late, the outcome of all would be unknown. */
+const BATCH_REPLY_MS_MAX = 500;
+
+/** A request that awaits one reply or one failure, at any time. Without one the caller times out. */
+export class IncomingRequest {
+  hasReplied = false;
+
+  constructor(
+    private readonly sender: ReplySender,
+    readonly from: NodeId,
+    readonly nonce: number,
+    readonly id: number,
+    readonly method: number,
+    /** The deadline on this node's monotonic clock. A later reply is not sent. */
+    readonly deadlineMs: number,
+    /** The flushes that the reply to batched requests waits for. Undefined for a single request. */
+    private readonly flushes?: Set<Promise<void>>,
+  ) {}
+
+  /** The time for the work, so that the reply arrives before the deadline. */
+  workMs(nowMs: number): number {
+    const leftMs = this.deadlineMs - nowMs;
+    return leftMs - Math.min(this.flushes === undefined ? REPLY_MS_MAX : BATCH_REPLY_MS_MAX, leftMs / 10);
+  }
+
+  /** `body` may be reused immediately. */
+  reply(body: Uint8Array): void {
+    this.markReplied();
+    this.sender.sendReply(this, body);
+  }
+
+  /** Replies once `flush` resolves. Undefined: everything is durable already. `body` must not change until then. */
+  replyAfter(flush: Promise<void> | undefined, body: Uint8Array): void | Promise<void> {
+    if (flush !== undefined && this.flushes === undefined) return flush.then(() => this.reply(body));
+    if (flush !== undefined) this.flushes?.add(flush);
+    this.reply(body);
+  }
+
+  /** The message is truncated to 256 characters. */
+  fail(error: PeerError): void {
+    this.markReplied();
+    this.sender.sendFailure(this, error);
+  }
+
+  private markReplied(): void {
+    invariant(!this.hasReplied, `method ${this.method} was answered twice`);
+    this.hasReplied = true;
+  }
+}
+
+/**
+ * Returns whether the handler is still running; then `onDone` is called once it is done. A broken invariant propagates
+ * as an exception or an unhandled rejection: either stops the process.
+ */
+export function runHandler(
+  handler: RequestHandler,
+  request: IncomingRequest,
+  body: ByteReader,
+  logger: Logger,
+  onDone: () => void,
+): boolean {
+  try {
+    const rest = handler(body, request);
+    // `catch` and `finally` would make six more promises.
+    rest?.then(onDone, (error: unknown) => {
+      onDone();
+      handlerFailed(error, request, logger);
+    });
+    return rest !== undefined;
+  } catch (error) {
+    handlerFailed(error, request, logger);
+    return false;
+  }
+}
+
+function handlerFailed(error: unknown, request: IncomingRequest, logger: Logger): void {
+  if (error instanceof InvariantViolation || error instanceof FatalError) throw error;
+  const { from, method, hasReplied } = request;
+  const text = messageOf(error);
+  if (error instanceof StoreError) logger.debug({ from, method, code: error.code, reason: text }, 'request refused');
+  else logger.error({ from, method, error }, 'a request handler failed');
+  if (hasReplied) return;
+  if (error instanceof StoreError) request.fail(error);
+  else request.fail({ code: 'internal', message: error instanceof DecodeError ? `malformed request: ${text}` : text });
+}
+
+export interface ViewDeps {
+  readonly onLaterEpoch?: (epoch: Epoch) => void;
+  /** 0 while there is none. */
+  readonly currentEpoch: () => Epoch;
+  /** Resolves when this node has the view of that epoch, or a later one, or after `withinMs`. */
+  readonly waitForEpoch: (epoch: Epoch, withinMs: number) => Promise<void>;
+}
+
+/** The metadata group brings a new view to all reachable nodes within milliseconds. */
+const VIEW_WAIT_MS = 1000;
+
+/**
+ * Serves requests about a partition, which begin with the sender's epoch. If the sender has a later view, this node may
+ * not know yet that it owns the partition: instead of rejecting the request, it waits for the view.
+ */
+export function awaitingEpoch(
+  { currentEpoch, onLaterEpoch, waitForEpoch }: ViewDeps,
+  handler: RequestHandler,
+): RequestHandler {
+  return (body, request) => {
+    const known = currentEpoch();
+    const epoch = epochOf(body.peekVarint());
+    if (epoch <= known || known === 0) return handler(body, request);
+    onLaterEpoch?.(epoch);
+    // The message's buffer is reused after this call.
+    const message = Uint8Array.from(body.rest());
+    return serve();
+
+    async function serve(): Promise<void> {
+      try {
+        await handler(new ByteReader(message), request);
+      } catch (error) {
+        if (!(error instanceof StoreError) || error.code !== 'conflict' || request.hasReplied) throw error;
+        await waitForEpoch(epoch, VIEW_WAIT_MS);
+        await handler(new ByteReader(message), request);
+      }
+    }
+  };
+}
+
+export interface PrefetchDeps {
+  readonly store: Pick<Store, 'isCold' | 'prefetch'>;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly isStopped: () => boolean;
+}
+
+/**
+ * Serves a request once its key is in memory. Requests for other keys, and heartbeats, do not wait for it (rule
+ * prefetch-keeps-order). The handler checks epoch and ownership, so that happens after the wait.
+ */
+export function awaitingKey(
+  { store, clock, isStopped }: PrefetchDeps,
+  { keyOf, hasDeadline }: Method,
+  handler: RequestHandler,
+): RequestHandler {
+  if (keyOf === undefined) return handler;
+  return (body, request) => {
+    if (!store.isCold) return handler(body, request);
+    const message = body.rest();
+    const { partition, key } = keyOf(new ByteReader(message));
+    const prefetch = store.prefetch(partition, key, message.length);
+    if (prefetch === undefined) return handler(new ByteReader(message), request);
+    // The message's buffer is reused after this call.
+    const copy = Buffer.from(message);
+    return prefetch.then(() => {
+      if (isStopped() || (hasDeadline && clock.monotonicMs() >= request.deadlineMs))
+        throw new StoreError('not-ready', 'the key was not read from the disk in time', { outcome: 'not_applied' });
+      return handler(new ByteReader(copy), request);
+    });
+  };
+}

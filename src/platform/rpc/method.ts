@@ -1,0 +1,36 @@
+import type { ByteReader } from '../../core/bytes.ts';
+import type { CallKind } from '../../core/hedging/peer-lateness.ts';
+import type { ObjectKey, Partition } from '../../core/ids.ts';
+
+/** A kind of message between nodes. Each is defined beside its encoding and its handler. */
+export interface Method {
+  /** The label of the method in metrics, so it must not change. */
+  readonly name: string;
+  /** The byte that identifies the method in a message. */
+  readonly id: number;
+  /** Carries several requests of this method in one message: see `./call-batcher.ts`. */
+  readonly batch: Method | undefined;
+  /** Requests begin with the sender's epoch, and a receiver with an earlier view may wait for it. */
+  readonly hasEpoch: boolean;
+  /** A request that arrives after its timeout is dropped, even if the receiver was paused (rule no-late-writes). */
+  readonly hasDeadline: boolean;
+  /** A request may wait for the receiver's tick budget, so its timeout shows load, not a stalled peer. */
+  readonly isLong: boolean;
+  /**
+   * Set if the latency of calls tells which peers are slow. That needs a method which takes about the same time at
+   * every healthy node, and waits for no third one.
+   */
+  readonly latencyOf: CallKind | undefined;
+  /** Set if a request reads one stored key, which is then prefetched. Errors: DecodeError. */
+  readonly keyOf: ((body: ByteReader) => { readonly partition: Partition; readonly key: ObjectKey }) | undefined;
+}
+
+type MethodOptions = Partial<Pick<Method, 'hasEpoch' | 'hasDeadline' | 'isLong' | 'latencyOf' | 'keyOf'>> & {
+  readonly batchId?: number;
+};
+
+export function defineMethod(name: string, id: number, { batchId, ...options }: MethodOptions = {}): Method {
+  const { hasEpoch = false, hasDeadline = false, isLong = false, latencyOf, keyOf } = options;
+  const batch = batchId === undefined ? undefined : defineMethod(`${name}All`, batchId, { hasDeadline, latencyOf });
+  return { name, id, batch, hasEpoch, hasDeadline, isLong, latencyOf, keyOf };
+}

@@ -1,0 +1,175 @@
+/** The step in which a coordinator stores a write: as an owner, or as a fallback in a hint. It is synchronous. */
+
+import { EMPTY_CONTAINER } from '../../../core/causality/container.ts';
+import type { Actor } from '../../../core/causality/dot.ts';
+import { hasDot } from '../../../core/causality/dot-set.ts';
+import { timestampMs } from '../../../core/causality/timestamp.ts';
+import { lwwUntil } from '../../../core/cluster/bucket-properties.ts';
+import type { Member } from '../../../core/cluster/cluster-state.ts';
+import { TOKEN_LATEST_RECEIPTS } from '../../../core/contexts/context-token.ts';
+import { invariant } from '../../../core/invariant.ts';
+import { DELETE } from '../../../core/key-change.ts';
+import { requiredBy } from '../../../core/quorum/quorum-spec.ts';
+import { ReplyTally } from '../../../core/quorum/reply-tally.ts';
+import { lastTimestamp } from '../../../core/reduction/reduction.ts';
+import { LWW_FOREVER } from '../../../core/versions/kind.ts';
+import { StoreError } from '../../../platform/contracts/errors.ts';
+import { notApplied, Rejection } from '../../../platform/rpc/transport/rejection.ts';
+import type { MembershipView } from '../../membership/membership-view.ts';
+import { checkNotDeleted } from '../../replica/deleted-buckets.ts';
+import type { Fallback } from '../../replica/hints/fallback.ts';
+import type { KeySummaries } from '../../replica/messages/key-summaries.ts';
+import { checkBackpressure, checkEventualAllowed } from '../../replica/preconditions.ts';
+import type { LocalWrite } from '../../replica/replicas.ts';
+import type { WriteToStore } from '../../replica/writes/client-write.ts';
+import type { CoordinatorDeps } from '../coordinator-deps.ts';
+import {
+  type Contact,
+  failureReason,
+  isOwner,
+  NO_SPACE,
+  quorumDetails,
+  type RequestPlan,
+  requirementsOf,
+} from '../routing/request-plan.ts';
+import { mayLackReceipts, purposeOf } from './read-before-write.ts';
+import type { StoreMessage, WriteReply } from './write-messages.ts';
+
+export interface StoreDeps extends CoordinatorDeps {
+  readonly fallback: Fallback;
+  readonly summaries: KeySummaries;
+}
+
+export type StoreReply = Extract<WriteReply, { kind: 'stored' | 'summary' }>;
+
+/**
+ * An LWW tombstone is dropped once no older write can arrive, so none may be stored this long after its timestamp.
+ * `replication/repair/anti-entropy/causal-stability.ts` relies on that: it waits for this time, plus the skew of two clocks.
+ */
+const LWW_AGE_MS_MAX = 1000;
+
+/**
+ * Stores the write, or objects to a tentative one with this node's summary of the key.
+ * Errors: Rejection if another node may coordinate the write; StoreError if none can. Nothing was stored.
+ *
+ * If its disk is overloaded, this node fails the write instead of delegating it: it would get it back as replication.
+ */
+export function storeHere(deps: StoreDeps, message: StoreMessage): StoreReply {
+  const { view, write, mode } = message;
+  const plan = planWrite(deps, view, write);
+  const { local } = plan;
+  if (mode !== 'repeat') requireActor(deps, message, local);
+  checkBackpressure(deps.store);
+  const tally = tallyOf(plan, message);
+  if (local === undefined) throw new Rejection('conflict', 'this node is not a fallback for any unreachable owner');
+  if (write.change.kind === 'touch' && !isOwner(local)) throw new Rejection('conflict', 'a touch needs an owner');
+  return withNotAppliedErrors(deps, () => {
+    // Since the request began, the partition may have moved, or its bucket may be linearizable or deleted.
+    checkNotDeleted(deps.currentView(), write);
+    checkEventualAllowed(deps.currentView(), { key: write.key, container: EMPTY_CONTAINER });
+    const { epoch } = view;
+    const { partition, key } = write;
+    deps.replicas.ownership.check({ epoch, partition }, isOwner(local) ? 'owner' : 'fallback');
+    if (mode !== 'tentative' || write.change.kind === 'touch' || !needsSummary(deps, message, local))
+      return { kind: 'stored', written: store(deps, message, local), plan, tally };
+    const purpose = purposeOf(write.change);
+    const summary = deps.summaries.of({ epoch, partition, key, purpose, name: undefined, ofHints: !isOwner(local) });
+    return { kind: 'summary', summary };
+  });
+}
+
+function store(deps: StoreDeps, message: StoreMessage, local: Contact): LocalWrite {
+  const { replicas, fallback } = deps;
+  const { write, mode } = message;
+  if (mode === 'repeat' || isStale(deps, message)) {
+    const repeated = (isOwner(local) ? replicas : fallback).repeat(write);
+    if (repeated !== undefined) return repeated;
+    if (mode === 'repeat') throw new Rejection('not-ready', 'this node lacks the first attempt');
+    throw new Rejection('not-ready', 'the write came too late', {}, { subcode: 'stale-timestamp' });
+  }
+  const actor = requireActor(deps, message, local);
+  return isOwner(local) ? replicas.storeWrite(write, actor) : fallback.storeWrite(write, local.owner.number, actor);
+}
+
+function requireActor({ servingState, peerClocks }: StoreDeps, { view, write }: StoreMessage, local?: Contact): Actor {
+  const actor = local !== undefined && isOwner(local) ? servingState.actorOf(write.partition) : servingState.actor;
+  if (actor === undefined) throw new Rejection('not-ready', servingState.notReadyReason(write.partition));
+  if (!peerClocks.isAhead || lwwUntil(view.state, write.key) !== LWW_FOREVER) return actor;
+  const skewMs = Math.round(peerClocks.skewMs);
+  throw new Rejection('clock-skew', `the clock of this node is ${skewMs} ms ahead of most others`);
+}
+
+/**
+ * Whether a write that has read nothing would lose to an LWW write that came before it, or would drop receipts: those
+ * of the writes that its client has seen, and that this owner has missed.
+ */
+function needsSummary(deps: StoreDeps, message: StoreMessage, local: Contact): boolean {
+  const { view, write } = message;
+  const { timestamp, receipts = [] } = write;
+  if (isStale(deps, message)) return true;
+  if (!isOwner(local)) return false;
+  const replica = deps.replicas.of(write.partition);
+  const latest = receipts.slice(0, TOKEN_LATEST_RECEIPTS);
+  if (mayLackReceipts(write) && latest.every(({ dot }) => !hasDot(replica.causalClock, dot))) return true;
+  if (timestamp === undefined || write.change.kind === 'operate') return false;
+  if (lwwUntil(view.state, write.key) !== LWW_FOREVER) return false;
+  return timestamp < lastTimestamp(replica.container(write.key).siblings);
+}
+
+function isStale({ peerClocks }: StoreDeps, { view, write }: StoreMessage): boolean {
+  const { timestamp, key, change } = write;
+  if (change.kind === 'operate' || change.kind === 'touch') return false;
+  if (timestamp === undefined || timestamp > lwwUntil(view.state, key)) return false;
+  return timestampMs(timestamp) < peerClocks.nowMs() - LWW_AGE_MS_MAX;
+}
+
+/**
+ * Plans a write like a delete if it adds no data to the local replica, so that it also goes to full owners. Errors:
+ * Rejection if it adds data and this node is full too (another owner may have more of the key); those of
+ * `Replicas.storeWrite`.
+ */
+function planWrite(deps: CoordinatorDeps, view: MembershipView, write: WriteToStore): RequestPlan {
+  const { servingState, replicas, store, plans } = deps;
+  const plan = plans.plan(view, write.partition, write.sloppy, write);
+  if (!plan.skipped.some(({ status }) => status === 'full')) return plan;
+  const actor = servingState.actorOf(write.partition);
+  if (plan.local === undefined || !isOwner(plan.local) || actor === undefined) return plan;
+  const addsNothing = withNotAppliedErrors(deps, () => {
+    replicas.ownership.check({ epoch: view.epoch, partition: write.partition });
+    return !replicas.wouldGrow(write, actor);
+  });
+  if (addsNothing) return plans.plan(view, write.partition, write.sloppy, { change: DELETE });
+  if (store.hasSpaceFor(1)) return plan;
+  throw new Rejection('disk-full', NO_SPACE);
+}
+
+/** Errors: quorum-impossible, disk-full, if the write's quorum is known to be out of reach. */
+function tallyOf(plan: RequestPlan, { view, write, zone }: StoreMessage): ReplyTally<Member> {
+  const quorum = { total: write.w, owners: write.pw };
+  const requirements = plan.requirementsOf(quorum, zone);
+  const others = view.transitionOwnersOf(write.partition);
+  const all = others.length === 0 ? requirements : [...requirements, ...requirementsOf(quorum, others, zone)];
+  const tally = new ReplyTally(plan.owners, all, 'queried', view.servingOwnersOf(write.partition).length);
+  for (const contact of plan.contacts) if (!isOwner(contact)) tally.addFallback(contact.node, contact.owner);
+  for (const { owner, status } of plan.skipped) tally.failed(owner, failureReason(status));
+  // A suspected owner is sent the write too, but counts as lost. A stalled one counts if it responds.
+  for (const { owner, status } of plan.contacts) if (status === 'suspect') tally.failed(owner, status);
+  if (tally.outcome !== 'failed') return tally;
+  const reported = quorumDetails(view, requiredBy(requirements), tally);
+  const details = { ...reported, pending: [], outcome: 'not_applied', retryable: true } as const;
+  throw plan.skipped.some(({ status }) => status === 'full')
+    ? new StoreError('disk-full', 'too few owners have free disk space; nothing was stored', details)
+    : new StoreError('quorum-impossible', 'too few owners are reachable; nothing was stored', details);
+}
+
+/** If the step fails because of what this node holds, another node may coordinate the write. */
+function withNotAppliedErrors<T>({ store }: Pick<CoordinatorDeps, 'store'>, step: () => T): T {
+  const before = store.lastSequence;
+  try {
+    return step();
+  } catch (error) {
+    if (!(error instanceof StoreError)) throw error;
+    invariant(store.lastSequence === before, 'a step that fails stores nothing');
+    throw notApplied(error);
+  }
+}

@@ -1,0 +1,399 @@
+import type { DotSet } from '../../../core/causality/dot-set.ts';
+import { NO_TIMESTAMP } from '../../../core/causality/timestamp.ts';
+import type { KeySummary } from '../../../core/contexts/key-summary.ts';
+import { forwardedName, isForwardedName } from '../../../core/idempotency/forwarded-name.ts';
+import { FIRST_WITH_MANY_MARKS } from '../../../core/idempotency/receipts.ts';
+import type { NodeId } from '../../../core/ids.ts';
+import { invariant } from '../../../core/invariant.ts';
+import { requiredBy } from '../../../core/quorum/quorum-spec.ts';
+import { ALL_ZONES } from '../../../core/versions/version.ts';
+import { type ErrorDetails, StoreError } from '../../../platform/contracts/errors.ts';
+import type { HybridClock } from '../../replica/hybrid-clock.ts';
+import type { KeySummaries } from '../../replica/messages/key-summaries.ts';
+import type { WriteToStore } from '../../replica/writes/client-write.ts';
+import { type Failed, type Failure, type Machine, NO_EFFECTS, type Replied } from '../driver/machine.ts';
+import { type RequestPlan, type RequestPlans, requirementsOf } from '../routing/request-plan.ts';
+import { isAheadOfRetries, mayLackReceipts, withFields, withReceiptMissing, withSummary } from './read-before-write.ts';
+import { ReplicationMachine } from './replication-machine.ts';
+import { StoreAttempts } from './store-attempts.ts';
+import { majorityFor, SummaryRead } from './summary-read.ts';
+import type {
+  AppliedWrite,
+  StoreMessage,
+  WriteEffects,
+  WriteEvent,
+  WriteMessage,
+  WriteReply,
+  WriteTask,
+} from './write-messages.ts';
+import { policyOf } from './write-policy.ts';
+
+/** What the machine may ask of its node. */
+export interface WriteQueries {
+  readonly self: NodeId;
+  readonly plans: Pick<RequestPlans, 'plan'>;
+  readonly hlc: Pick<HybridClock, 'next'>;
+  readonly summaries: Pick<KeySummaries, 'timestampAfter'>;
+  /** Returns a text that no node has returned before. */
+  readonly unique: () => string;
+}
+
+type State =
+  | { readonly name: 'reading' | 'confirming'; readonly read: SummaryRead }
+  | { readonly name: 'storing'; readonly mode: StoreMessage['mode'] }
+  | { readonly name: 'replicating'; readonly replication: ReplicationMachine }
+  | { readonly name: 'ended' };
+
+const ENDED: State = { name: 'ended' };
+
+const TOO_FEW_OWNERS: Failure = {
+  reason: 'too few owners are reachable',
+  code: 'not-ready',
+  mayHaveBegun: false,
+  error: undefined,
+};
+
+/**
+ * A PUT, DELETE or CRDT operation at the node that has received it, or a forwarded operation that reads for its receipt.
+ * Its states, and the modes in which it stores:
+ *
+ * ```
+ * blind write     reading -> (confirming) -> storing final     -> replicating if this node stores it, else ended
+ * with a context                             storing tentative -> the same, unless an owner objects
+ * a retry         reading -> (confirming) -> storing repeat    -> the same, at a node that has the first attempt
+ *
+ * within storing, at the owner:              (key refresh) -> store
+ * ```
+ *
+ * - `reading`: a write that replaces values which its client has not read takes its context and timestamp from a
+ *   majority's summaries, as in ABD, or from as many as its `r` says (rule read-before-write). A summary with its receipt
+ *   shows that it is a retry. An operation with an `Idempotency-Key` reads at the node that stores it, and takes its
+ *   timestamp from there (rule final-timestamps).
+ * - `confirming`: a write with an `Idempotency-Key` reads once more, for its receipt alone (rule idempotent-retries).
+ *   Its first attempt may have reached a majority between two replies, and the later reply may show a write that has
+ *   followed that attempt. Stored again, the retry would replace that write.
+ * - `storing`: this node stores the write if it is an owner. Else it forwards it to one, and after a delay to the next
+ *   too: all copies have one context, timestamp and idempotency key, so they count as one (rule hedge-same-write).
+ * - key refresh: an owner that may have missed writes fetches them before it changes a CRDT, or rejects a write for the
+ *   key's type (./key-refresh.ts). The machine sees only a later reply.
+ * - `replicating`: this node has stored it, and {@link ReplicationMachine} does the rest.
+ */
+export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWrite> {
+  private state: State = { name: 'storing', mode: 'tentative' };
+  /** The client's write, with the context, timestamp and idempotency key that it has been given since. */
+  write: WriteToStore;
+  private attempts = new StoreAttempts();
+  private hasRead = false;
+  /** How many other nodes have replied to a read that found no receipt: see {@link WriteMachine.mustConfirm}. */
+  private unconfirmedReplies = 0;
+  /** The merged context of the majority that an operation has read for its receipt. */
+  private majorityContext: DotSet | undefined;
+  /** An LWW write took so long to travel that its timestamp was too old. One owner stamps it on arrival instead. */
+  private isStampedByOwner = false;
+  /** The write's `r` has asked for less than a majority. */
+  private hasChosenMinority = false;
+  /** For metrics only: the write wanted the summaries of a majority, and went on without. */
+  hasMissedMajority = false;
+  hedges = 0;
+
+  constructor(
+    private readonly queries: WriteQueries,
+    private task: WriteTask,
+  ) {
+    this.write = task.write;
+  }
+
+  step(event: WriteEvent): WriteEffects {
+    const { state } = this;
+    if (state.name === 'ended') return NO_EFFECTS;
+    if (state.name === 'replicating') return state.replication.step(event);
+    switch (event.kind) {
+      case 'start':
+        return this.start();
+      case 'reply':
+        return this.onReply(event);
+      case 'failure':
+        return this.onFailure(event);
+      case 'timer':
+        return state.name === 'storing' ? this.hedgeStore(state.mode) : this.hedgeRead(state.read);
+      case 'deadline':
+        return this.fail();
+    }
+  }
+
+  private start(): WriteEffects {
+    return this.task.policy.readsFirst ? this.readSummaries('reading') : this.store('tentative');
+  }
+
+  private onReply({ from, message, reply, ms }: Replied<WriteMessage, WriteReply>): WriteEffects {
+    if (reply.kind === 'applied') {
+      this.state = ENDED;
+      return [{ kind: 'respond', result: reply.applied }];
+    }
+    if (reply.kind === 'stored' && message.kind === 'store') {
+      const replication = new ReplicationMachine(message, reply, ms);
+      this.state = { name: 'replicating', replication };
+      return replication.step({ kind: 'start' });
+    }
+    invariant(reply.kind === 'summary', 'only a replication is acknowledged');
+    if (message.kind === 'store') return this.onObjection(from, reply.summary);
+    const read = this.readOf(message);
+    if (read === undefined) return NO_EFFECTS;
+    if (reply.summary.hasWrite) return this.store('repeat', from);
+    read.replied(from, reply.summary);
+    return this.continueRead(read);
+  }
+
+  private onFailure(failure: Failed<WriteMessage>): WriteEffects {
+    const { state, attempts } = this;
+    if (failure.message.kind !== 'store') {
+      const read = this.readOf(failure.message);
+      read?.failed(failure.from, failure.reason, this.readPlan);
+      return read === undefined ? NO_EFFECTS : this.continueRead(read);
+    }
+    attempts.failed(failure.from, failure);
+    if (failure.cause === 'stale-timestamp' && this.write.idempotencyKey === undefined && !attempts.mayHaveStored) {
+      this.isStampedByOwner = true;
+      this.write = withFields(this.write, { timestamp: undefined });
+      attempts.forget(failure.from);
+      return this.store('final');
+    }
+    if (this.hasChosenMinority && attempts.decision?.code === 'sibling-limit' && !attempts.mayHaveStored)
+      return this.restartWithMajority();
+    return state.name === 'storing' ? this.store(state.mode) : NO_EFFECTS;
+  }
+
+  /**
+   * Racing puts that have read a minority become siblings, so a burst of them fills the key. Of those that have read a
+   * majority, only one stays. No copy of this write was stored, so it may take another context (rule hedge-same-write).
+   */
+  private restartWithMajority(): WriteEffects {
+    const { write } = this.task;
+    this.task = { ...this.task, r: majorityFor(write.w).total };
+    this.write = write;
+    this.attempts = new StoreAttempts();
+    this.hasChosenMinority = false;
+    return this.readSummaries('reading');
+  }
+
+  private readSummaries(name: 'reading' | 'confirming'): WriteEffects {
+    const read = new SummaryRead(this.task, this.readPlan);
+    this.state = { name, read };
+    return this.continueAndHedge(read);
+  }
+
+  private hedgeRead(read: SummaryRead): WriteEffects {
+    read.hedge(this.readPlan);
+    return this.continueAndHedge(read);
+  }
+
+  private continueAndHedge(read: SummaryRead): WriteEffects {
+    const before = this.state;
+    const effects = this.continueRead(read);
+    return this.state === before ? [...effects, read.timer] : effects;
+  }
+
+  private continueRead(read: SummaryRead): WriteEffects {
+    switch (read.outcome()) {
+      case 'pending':
+        return read.next();
+      case 'majority':
+        return this.state.name === 'confirming' ? this.store('final') : this.onMajority(read);
+      case 'minority':
+        return this.onMinority(read);
+      case 'failed':
+        return this.task.policy.readsForReceipt && this.attempts.silent.length > 0 ? this.awaitOthers() : this.fail();
+    }
+  }
+
+  /** This node was a hedge, and cannot store the operation. The coordinators that were asked before still may. */
+  private awaitOthers(): WriteEffects {
+    const { self } = this.queries;
+    this.attempts.asked(self);
+    this.attempts.failed(self, TOO_FEW_OWNERS);
+    return this.store('final');
+  }
+
+  private onMajority(read: SummaryRead): WriteEffects {
+    const { write, view, zone, policy } = this.task;
+    const { summary, wanted: majority } = read;
+    this.adopt(summary, majority.of.length === view.servingOwnersOf(write.partition).length ? ALL_ZONES : zone);
+    if (policy.readsForReceipt) this.majorityContext = summary.context;
+    if ((policy.mayBeRetry || policy.readsForReceipt) && majority.total > 1)
+      this.unconfirmedReplies = read.remoteReplies(this.queries.self);
+    return this.store('final');
+  }
+
+  /**
+   * A possible retry must be confirmed: every node but the last to reply must be asked for the receipt again. If that
+   * leaves only this node, its replica checks the receipt as it stores the write. If the coordinator of a forwarded
+   * operation reads for the receipt, that is the confirmation.
+   */
+  private mustConfirm(isLocal: boolean): boolean {
+    const { policy, isLww } = this.task;
+    if (isLocal) return this.unconfirmedReplies > 1;
+    if (this.unconfirmedReplies === 0 || !policy.mayBeRetry) return false;
+    return !policyOf(this.write, isLww).readsForReceipt;
+  }
+
+  private confirm(): WriteEffects {
+    this.unconfirmedReplies = 0;
+    return this.readSummaries('confirming');
+  }
+
+  /**
+   * The write gets a new timestamp, because the replies may have aged while it waited in vain for a majority. A first
+   * attempt ranks by its arrival, so that it loses to a retry that has overtaken it, and to what has replaced that.
+   */
+  private onMinority({ summary, wantsMinority }: SummaryRead): WriteEffects {
+    const timestamp = this.queries.summaries.timestampAfter(this.write.key, summary.timestamp);
+    this.adopt({ ...summary, timestamp }, undefined);
+    const { policy, write, arrivedAt } = this.task;
+    if (policy.isRanked && write.context === undefined && isAheadOfRetries(this.task, summary))
+      this.write = withFields(this.write, { rank: arrivedAt });
+    this.hasChosenMinority = wantsMinority;
+    this.hasMissedMajority = !wantsMinority;
+    return this.store('final');
+  }
+
+  /**
+   * A tentative copy that was forwarded before the read may have been stored. All copies must have the same context and
+   * timestamp (rule hedge-same-write), so the write then takes only the receipts. An operation is the exception: the
+   * timestamp of each copy is that of its coordinator's read.
+   */
+  private adopt(summary: KeySummary, majorityZone: string | undefined): void {
+    const { task, attempts } = this;
+    const read = withSummary(task, summary, majorityZone);
+    const write = attempts.mayHaveStored ? withFields(this.write, { receipts: read.receipts }) : read;
+    this.write = withReceiptMissing(task, write, summary, majorityZone);
+    this.hasRead = true;
+  }
+
+  /** An owner has found that a write which has read nothing would lose receipts, or lose to an earlier LWW write. */
+  private onObjection(from: NodeId, summary: KeySummary): WriteEffects {
+    const { state, attempts } = this;
+    attempts.forget(from);
+    if (state.name !== 'storing') return NO_EFFECTS;
+    if (state.mode !== 'tentative') return this.store(state.mode);
+    if (mayLackReceipts(this.write)) return this.readSummaries('reading');
+    if (!attempts.mayHaveStored) this.write = withFields(this.write, { timestamp: summary.timestamp });
+    return this.store('final');
+  }
+
+  private hedgeStore(mode: StoreMessage['mode']): WriteEffects {
+    const to = this.isHedged && this.attempts.silent.length > 0 ? this.nextCoordinator(mode) : undefined;
+    if (to === undefined) return NO_EFFECTS;
+    this.hedges++;
+    return this.store(mode, to);
+  }
+
+  private store(mode: StoreMessage['mode'], to = this.nextCoordinator(mode)): WriteEffects {
+    const { view, zone, isBatched, policy } = this.task;
+    this.state = { name: 'storing', mode };
+    if (to === undefined) return this.attempts.silent.length > 0 ? NO_EFFECTS : this.fail();
+    const isLocal = to === this.queries.self;
+    if (mode !== 'repeat' && isLocal && policy.readsForReceipt && !this.hasRead) return this.readSummaries('reading');
+    if (mode === 'final' && this.mustConfirm(isLocal)) return this.confirm();
+    if (!isLocal) this.write = this.forwarded();
+    if (this.isOwnRetry) this.write = withFields(this.write, { attempt: 'retry' });
+    this.attempts.asked(to);
+    const { write, majorityContext } = this;
+    const message: StoreMessage = { kind: 'store', write, mode, view, zone, isBatched, majorityContext };
+    const send = { kind: 'send', to, message } as const;
+    // An increment that two owners store leaves receipts that stay long after their expiry.
+    const isCostly = write.change.kind === 'operate' && write.change.operation.type === 'counter';
+    return isLocal ? [send] : [send, { kind: 'hedge', message, earlier: this.hedges, isCostly }];
+  }
+
+  /** A write that was forwarded to this node goes on only to one that has its receipt, which stores nothing new. */
+  private nextCoordinator(mode: StoreMessage['mode']): NodeId | undefined {
+    const { attempts, write } = this;
+    const { self } = this.queries;
+    if (this.task.isForwarded && mode !== 'repeat') return attempts.wasAsked(self) ? undefined : self;
+    if (attempts.decision !== undefined || (!this.isRepeatable && attempts.mayHaveStored)) return undefined;
+    return attempts.next(this.writePlan, this.task.view.servingOwnersOf(write.partition));
+  }
+
+  /**
+   * Gives all copies one timestamp. A put also gets an idempotency key, by which owners recognise its copies, or each
+   * would become a sibling. Copies of a delete or of an LWW put make no further siblings, so they need none. By its
+   * timestamp, the late copy of a CRDT operation does not undo a later change of the expiry.
+   */
+  private forwarded(): WriteToStore {
+    const { write, queries } = this;
+    const { policy, arrivedAt, readAt = NO_TIMESTAMP, timeoutMs } = this.task;
+    if (policy.readsForReceipt) return withFields(write, { timestamp: write.timestamp ?? arrivedAt });
+    if (!this.isRepeatable) return write;
+    // Under LWW, `timestampAfter` may be far in the past. An owner rejects that in a put, but not in an operation.
+    if (write.change.kind === 'operate')
+      return withFields(write, { timestamp: write.timestamp ?? queries.hlc.next(readAt) });
+    const needsKey = write.idempotencyKey === undefined && policy.isRanked;
+    return withFields(write, {
+      timestamp: write.timestamp ?? queries.summaries.timestampAfter(write.key, readAt),
+      idempotencyKey: needsKey ? forwardedName(queries.unique(), timeoutMs) : write.idempotencyKey,
+    });
+  }
+
+  /**
+   * Whether the next copy of a put that this node has named is a hedge or failover after a copy that may be stored. Its
+   * receipt then gets a mark (rule retries-stay-remembered). An earlier release would count that against clients' retries.
+   */
+  private get isOwnRetry(): boolean {
+    if (!this.attempts.mayHaveStored || this.task.view.oldestProtocol < FIRST_WITH_MANY_MARKS) return false;
+    return isForwardedName(this.write.idempotencyKey ?? '');
+  }
+
+  /** Whether several coordinators may get the write. */
+  private get isRepeatable(): boolean {
+    return this.task.policy.isRepeatable && !this.isStampedByOwner;
+  }
+
+  /** A write that needs every owner, or every zone, is as slow at any coordinator. */
+  private get isHedged(): boolean {
+    const { w, partition } = this.write;
+    const owners = this.task.view.servingOwnersOf(partition).length;
+    return w !== 'each_quorum' && requiredBy(this.quorum) < owners;
+  }
+
+  private fail(): WriteEffects {
+    const { attempts, task, queries } = this;
+    const error = this.error();
+    this.state = ENDED;
+    return [{ kind: 'fail', error: task.isForwarded ? attempts.errorForForwarder(queries.self, error) : error }];
+  }
+
+  private error(): StoreError {
+    const { state, attempts } = this;
+    const { epoch } = this.task.view;
+    const details: ErrorDetails = { required: requiredBy(this.quorum), acked: [], retryable: true, epoch };
+    if (!('read' in state) || attempts.mayHaveStored) {
+      const isRepeat = state.name === 'storing' && state.mode === 'repeat';
+      return attempts.error(this.writePlan, isRepeat, details);
+    }
+    const problem = state.read.outcome() === 'failed' ? 'are reachable' : 'have responded in time';
+    const all = { ...details, ...state.read.shortfall(), outcome: 'not_applied' } as const;
+    return new StoreError('quorum-impossible', `too few owners ${problem}; nothing was stored`, all);
+  }
+
+  /** The running read, unless the message is of an earlier one. */
+  private readOf(message: WriteMessage): SummaryRead | undefined {
+    const { state } = this;
+    return 'read' in state && state.read.hasSent(message) ? state.read : undefined;
+  }
+
+  private get quorum(): ReturnType<typeof requirementsOf> {
+    const { write, view, zone } = this.task;
+    return requirementsOf({ total: write.w, owners: write.pw }, view.servingOwnersOf(write.partition), zone);
+  }
+
+  /** Planned anew each time: the last message may have shown which nodes are unreachable. */
+  private get readPlan(): RequestPlan {
+    const { write, view } = this.task;
+    return this.queries.plans.plan(view, write.partition, write.sloppy);
+  }
+
+  private get writePlan(): RequestPlan {
+    const { write, view } = this.task;
+    return this.queries.plans.plan(view, write.partition, write.sloppy, write);
+  }
+}

@@ -1,0 +1,166 @@
+import { pack } from 'msgpackr';
+import { z } from 'zod';
+import { DecodeError } from '../../../core/bytes.ts';
+import { isGone } from '../../../core/cluster/member-status.ts';
+import { logIndex, memberNumber, type NodeId, nodeId } from '../../../core/ids.ts';
+import { invariant } from '../../../core/invariant.ts';
+import { raftId } from '../../../core/raft/types.ts';
+import { FatalError } from '../../../platform/contracts/errors.ts';
+import { sleep } from '../../../platform/contracts/ports.ts';
+import { unpackAs } from '../../../platform/encoding/message-pack.ts';
+import type { RequestHandler } from '../../../platform/rpc/incoming.ts';
+import { defineMethod } from '../../../platform/rpc/method.ts';
+import type { Peers } from '../peers.ts';
+import type { MetadataGroup } from '../raft-group/metadata-group.ts';
+import type { JoinDeps } from './join-cluster.ts';
+
+/** Asks for the latest start of the sender that a peer knows. */
+export const LATEST_START = defineMethod('latestStart', 18);
+
+/** How long a starting node waits for peers that do not respond. */
+const WAIT_MS = 1000;
+const RETRY_MS = 50;
+/** Poll interval once the node takes part in the metadata group. */
+const POLL_MS = 500;
+/** A node with an incarnation polls only after this time without a leader. */
+const SILENCE_MS = 3000;
+
+const address = z.object({ host: z.string().min(1).max(256), rpc: z.int().min(1).max(65_535) });
+const requestSchema = address.extend({ number: z.int().min(1).transform(memberNumber) });
+
+const replySchema = z.object({
+  /** Empty if no start of the node is known. */
+  start: z.string(),
+  /** The incarnation of that start. */
+  grant: z.number().transform(logIndex),
+  raft: z.number().transform(raftId),
+  /** Whether the node is not a member any more, and never will be with this folder. */
+  isGone: z.boolean(),
+  /** Gossip: addresses that other nodes have reported for themselves, which the cluster state may lack. */
+  whereabouts: z.array(address.extend({ id: z.string().transform(nodeId) })).readonly(),
+});
+type LatestStartReply = z.infer<typeof replySchema>;
+
+const NOTHING_KNOWN: LatestStartReply = {
+  start: '',
+  grant: logIndex(0),
+  raft: raftId(0),
+  isGone: false,
+  whereabouts: [],
+};
+
+/**
+ * Asks the other nodes whether they know a later data folder of this node than the one it runs on. A folder that was
+ * restored from a copy has forgotten its votes (rule new-id-after-loss) and its last writes (rule loss-is-noticed), so
+ * it must not continue as if nothing had happened. The folder of a member that has left must not be used at all.
+ *
+ * The nodes also exchange their addresses (gossip). So they find each other even if all have moved, and each knows the
+ * new address of only one.
+ */
+export class StaleFolderCheck {
+  constructor(
+    private readonly deps: JoinDeps,
+    private readonly group: MetadataGroup,
+  ) {}
+
+  /**
+   * False if a peer reports a later folder within a second. Call it before the node takes part in the metadata group:
+   * it could vote twice before its incarnation is rejected. Errors: FatalError (2) if the node has left the cluster.
+   */
+  async isLatest(): Promise<boolean> {
+    const { clock, peers } = this.deps;
+    const endMs = clock.monotonicMs() + WAIT_MS;
+    const replied = new Set<NodeId>();
+    const silent = (): readonly NodeId[] => peers.ids.filter((id) => !replied.has(id));
+    while (silent().length > 0 && !this.group.isStopped && clock.monotonicMs() < endMs) {
+      const queried = silent();
+      const replies = await this.query(queried, endMs - clock.monotonicMs());
+      if (replies.some((known) => this.isLater(known))) return false;
+      for (const [i, id] of queried.entries()) if (replies[i] !== undefined) replied.add(id);
+      if (silent().length > 0) await sleep(clock, RETRY_MS);
+    }
+    return true;
+  }
+
+  /**
+   * Stops the metadata group if a peer reports a later folder before `isDone`. The node cannot rely on its incarnation
+   * being rejected: if another folder was readmitted in place of this one, the group no longer speaks to this node.
+   * Errors: FatalError (2) if it has left the cluster.
+   */
+  async stopIfOlder(isDone: () => boolean): Promise<void> {
+    while (await this.nextPoll(isDone)) {
+      const replies = await this.query(this.deps.peers.ids, WAIT_MS);
+      if (replies.some((known) => this.isLater(known)) && !isDone()) this.group.stop();
+    }
+  }
+
+  /**
+   * Detects that another process of this node, with another folder, was readmitted while this one was partitioned off
+   * or paused. Otherwise the replies of both would count as this owner's. Polls only while there is no leader. Errors:
+   * FatalError (2) in that case, or if the node has left the cluster meanwhile.
+   */
+  async failIfReplaced(): Promise<void> {
+    const { group } = this;
+    const { self, clock, peers } = this.deps;
+    let ledMs = clock.monotonicMs();
+    while (await this.nextPoll()) {
+      if (group.leader !== undefined) ledMs = clock.monotonicMs();
+      if (clock.monotonicMs() - ledMs <= SILENCE_MS) continue;
+      const replies = await this.query(peers.ids, WAIT_MS);
+      if (replies.some((known) => known !== undefined && known.raft > group.id) && !group.isStopped)
+        throw new FatalError(`${self} takes part in the cluster with another data folder than this one`, 2);
+    }
+  }
+
+  /** Resolves when the next poll is due; false if there is no need for one. */
+  private async nextPoll(isDone = () => false): Promise<boolean> {
+    await sleep(this.deps.clock, POLL_MS);
+    return !isDone() && !this.group.isStopped;
+  }
+
+  /** Whether the peer knows a later folder of this node. A lower Raft id only shows that the peer lags behind. */
+  private isLater({ start, grant: incarnation, raft } = NOTHING_KNOWN): boolean {
+    const { id } = this.group;
+    return raft > id || (raft === id && start !== '' && this.deps.folder.isBehind(incarnation, start));
+  }
+
+  /** Undefined for a peer that does not respond. Errors: FatalError (2) if this node has left the cluster. */
+  private async query(
+    queried: readonly NodeId[],
+    withinMs: number,
+  ): Promise<readonly (LatestStartReply | undefined)[]> {
+    const { self, config, folder, calls, peers, removedError } = this.deps;
+    const own = config.nodes.find(({ id }) => id === self);
+    const { number } = folder;
+    invariant(own !== undefined && number !== undefined, 'only a member asks');
+    const body = pack({ number, host: own.host, rpc: own.rpc } satisfies z.infer<typeof requestSchema>);
+    const replies = await Promise.all(
+      queried.map(async (peer) => {
+        const outcome = await calls.request(peer, LATEST_START, body, Math.max(1, withinMs));
+        return outcome.kind === 'reply' ? (unpackAs(replySchema, outcome.body) ?? NOTHING_KNOWN) : undefined;
+      }),
+    );
+    if (replies.some((known) => known?.isGone) && !this.group.isStopped) throw removedError();
+    for (const known of replies) for (const { id, ...where } of known?.whereabouts ?? []) peers.noteAddress(id, where);
+    return replies;
+  }
+}
+
+export function latestStartHandler(group: () => MetadataGroup | undefined, peers: Peers): RequestHandler {
+  return (body, request) => {
+    const { from } = request;
+    const sender = unpackAs(requestSchema, body);
+    if (sender === undefined) throw new DecodeError('malformed query for the latest start of a node');
+    const state = group()?.currentState;
+    const known = group()?.latestStart(from);
+    // A later member with the same name is another node.
+    const isSameMember = known?.number === sender.number;
+    if (isSameMember) peers.noteAddress(from, sender);
+    const reply: LatestStartReply = {
+      ...(known !== undefined && isSameMember ? known : NOTHING_KNOWN),
+      isGone: state !== undefined && isGone(state, from, sender.number),
+      whereabouts: peers.reportedAddresses(),
+    };
+    request.reply(pack(reply));
+  };
+}

@@ -1,0 +1,136 @@
+import type { Addresses, ClusterState } from '../../core/cluster/cluster-state.ts';
+import type { NodeId } from '../../core/ids.ts';
+import type { ClusterConfig } from '../../platform/config/cluster-config.ts';
+import {
+  type Clock,
+  type Diagnosis,
+  isSameAddress,
+  type PeerAddress,
+  sleep,
+  type Transport,
+} from '../../platform/contracts/ports.ts';
+
+export interface PeersDeps {
+  readonly self: NodeId;
+  readonly config: Pick<ClusterConfig, 'nodes' | 'join'>;
+  readonly transport: Pick<Transport, 'setPeers' | 'identify' | 'diagnose'>;
+  readonly clock: Clock;
+}
+
+/** Legacy: records of release 0.1.0 have no addresses. Goes with legacy-folder.ts. */
+export type KnownNode = { readonly id: NodeId } & Partial<Addresses>;
+
+type RpcAddress = Pick<Addresses, 'host' | 'rpc'>;
+
+const SEARCH_MS = 1000;
+
+/**
+ * The nodes to which this one keeps connections, and their addresses.
+ *
+ * The addresses come from the cluster state. cluster.yaml has only the seeds: its nodes are tried, and the nodes that
+ * respond at the addresses under `join`. The addresses of the file are tried after the recorded ones, so all nodes may
+ * move together.
+ */
+export class Peers {
+  private members: readonly KnownNode[] = [];
+  /** Whether the members are the current ones: then other nodes in the file are not needed. */
+  private isCurrent = false;
+  private readonly found = new Map<PeerAddress, NodeId>();
+  private readonly ownReports = new Map<NodeId, RpcAddress>();
+  private readonly connections = new Set<NodeId>();
+  private addresses: ReadonlyMap<NodeId, readonly PeerAddress[]> = new Map();
+
+  constructor(private readonly deps: PeersDeps) {}
+
+  get ids(): readonly NodeId[] {
+    return [...this.addresses.keys()];
+  }
+
+  /** `isCurrent`: they are from the metadata group, not from an older record. */
+  setMembers(members: readonly KnownNode[], { isCurrent }: { readonly isCurrent: boolean }): void {
+    this.members = members;
+    this.isCurrent = isCurrent;
+    if (isCurrent) this.ownReports.clear();
+    this.update();
+  }
+
+  noteAddress(node: NodeId, { host, rpc }: RpcAddress): void {
+    if (!this.addresses.has(node)) return;
+    this.ownReports.set(node, { host, rpc });
+    this.update();
+  }
+
+  reportedAddresses(): readonly ({ readonly id: NodeId } & RpcAddress)[] {
+    return Array.from(this.ownReports, ([id, where]) => ({ id, ...where }));
+  }
+
+  /** Whether a node that this one searches for is connected. Newcomers without a cluster do not count. */
+  get isConnected(): boolean {
+    return this.ids.some((id) => this.connections.has(id));
+  }
+
+  connected(peer: NodeId): void {
+    this.connections.add(peer);
+  }
+
+  disconnected(peer: NodeId): void {
+    this.connections.delete(peer);
+  }
+
+  /** Why a peer, or an address under `join`, does not respond. Undefined if that is not known. */
+  diagnose(target: NodeId | PeerAddress): Diagnosis | undefined {
+    return this.deps.transport.diagnose?.(target);
+  }
+
+  isConnectedTo(peer: NodeId): boolean {
+    return this.connections.has(peer);
+  }
+
+  /** Asks periodically which nodes respond at the addresses under `join`, while `isLost`. */
+  async search(isLost: () => boolean, isStopped: () => boolean): Promise<void> {
+    const { config, clock } = this.deps;
+    while (config.join.length > 0 && !isStopped()) {
+      if (isLost()) await Promise.all(config.join.map((address) => this.probe(address)));
+      await sleep(clock, SEARCH_MS);
+    }
+  }
+
+  private async probe(address: PeerAddress): Promise<void> {
+    const known = this.found.get(address);
+    if (known !== undefined && this.connections.has(known)) return;
+    const node = await this.deps.transport.identify(address);
+    if (node === undefined || node === known || node === this.deps.self) return;
+    this.found.set(address, node);
+    this.update();
+  }
+
+  private update(): void {
+    const { self, config, transport } = this.deps;
+    const addresses = new Map<NodeId, PeerAddress[]>();
+    const add = (id: NodeId, host: string, port: number): void => {
+      const known = addresses.get(id) ?? [];
+      const address = { host, port };
+      if (id === self || known.some((one) => isSameAddress(one, address))) return;
+      addresses.set(id, [...known, address]);
+    };
+    for (const { id, host, rpc } of this.members) if (host && rpc) add(id, host, rpc);
+    const members = new Set(this.members.map(({ id }) => id));
+    const isWanted = (id: NodeId): boolean => !this.isCurrent || members.has(id);
+    for (const [id, { host, rpc }] of this.ownReports) add(id, host, rpc);
+    for (const { id, host, rpc } of config.nodes) if (isWanted(id)) add(id, host, rpc);
+    for (const [{ host, port }, id] of this.found) if (isWanted(id)) add(id, host, port);
+    if (JSON.stringify([...addresses]) === JSON.stringify([...this.addresses])) return;
+    this.addresses = addresses;
+    transport.setPeers(addresses);
+  }
+}
+
+/** Adds addresses from cluster.yaml for members that have not started since the cluster was restored. */
+export function withConfigAddresses(nodes: ClusterConfig['nodes'], state: ClusterState): ClusterState {
+  if (state.members.every(({ host }) => host !== '')) return state;
+  const members = state.members.map((member) => {
+    const listed = member.host === '' ? nodes.find(({ id }) => id === member.id) : undefined;
+    return listed === undefined ? member : { ...member, host: listed.host, http: listed.http, rpc: listed.rpc };
+  });
+  return { ...state, members };
+}

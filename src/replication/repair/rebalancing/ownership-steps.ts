@@ -1,0 +1,154 @@
+import { isSubset } from '../../../core/causality/dot-set.ts';
+import type { Member, PartitionOwners } from '../../../core/cluster/cluster-state.ts';
+import { isNeeded, isOwnershipStable } from '../../../core/cluster/ownership-change.ts';
+import type { Epoch, Partition } from '../../../core/ids.ts';
+import { StoreError } from '../../../platform/contracts/errors.ts';
+import type { MembershipView } from '../../membership/membership-view.ts';
+import type { HintStore } from '../../replica/hints/hint-store.ts';
+import type { RepairDeps } from '../repair-deps.ts';
+
+export type PartitionSteps = readonly (readonly [Partition, Epoch])[];
+
+export interface OwnershipStepsDeps
+  extends RepairDeps<'self' | 'store' | 'replicas' | 'clock' | 'pacer' | 'logger' | 'currentView'> {
+  readonly hints: Pick<HintStore, 'isEmpty'>;
+  /** Drains this node: it still serves while clients and other nodes switch to others. False cancels that. */
+  readonly drain: (isDraining: boolean) => void;
+  readonly drainNoticeMs: number;
+  /** Reports to the metadata group that this node has done its part. Errors: no-leader, conflict. */
+  readonly propose: (partitions: PartitionSteps, hasLeft: boolean) => Promise<void>;
+}
+
+/** Keys removed in one step of a drop. */
+const KEYS_PER_STEP = 100;
+const PACE = { pauseMs: 2 };
+const TIME_SLICE_MS = 1000;
+
+/**
+ * This node's part in moving partitions ({@link ../../../core/cluster/ownership-change.ts}):
+ *
+ * 1. As a next owner it has to sync with every current one, after that one has stopped serving earlier views. The sync
+ *    itself is ordinary anti-entropy, and this class only checks that it has happened. Owners that stay sync too,
+ *    because a write may have been acknowledged only by those that leave.
+ * 2. Once the partition is switched, it has to reject earlier views.
+ * 3. As a former owner it keeps its replica until every current one has all of it on disk (rule drop-after-handover),
+ *    and then drops it.
+ */
+export class OwnershipSteps {
+  private drainedMs: number | undefined;
+  private isStopped = false;
+
+  constructor(private readonly deps: OwnershipStepsDeps) {}
+
+  stop(): void {
+    this.isStopped = true;
+  }
+
+  /** Whether this node has something to do, so that syncs should come soon. */
+  get isDue(): boolean {
+    const view = this.deps.currentView();
+    return view !== undefined && (!isOwnershipStable(view.state) || this.hasLeft(view));
+  }
+
+  /** The current owners with which a next one has yet to sync since they began to reject earlier views. */
+  waitsFor(view: MembershipView, partition: Partition): readonly Member[] {
+    const replica = this.deps.replicas.of(partition);
+    const since = view.since(partition);
+    return view
+      .servingOwnersOf(partition)
+      .filter(
+        ({ id, state }) =>
+          id !== this.deps.self && state !== 'down' && replica.sync.peer(id).completedSync?.since !== since,
+      );
+  }
+
+  /** Takes the steps that are due, and reports them to the metadata group. Errors: storage-failed. */
+  async run(): Promise<void> {
+    const { currentView, self, store, propose, logger } = this.deps;
+    const view = currentView();
+    const own = view?.member(self);
+    if (own !== undefined && own.state !== 'leaving') this.stay();
+    if (view === undefined || own === undefined || !this.isDue) return;
+    const steps: [Partition, Epoch][] = [];
+    const endMs = this.deps.clock.monotonicMs() + TIME_SLICE_MS;
+    for (const partition of view.partitionsHeldBy(self)) {
+      const owners = view.state.ownership[partition];
+      // The view may have changed during the previous partitions. This node may even be an owner of this one again.
+      if (owners === undefined || currentView()?.since(partition) !== owners.since) continue;
+      if (!(await this.isDone(view, own, partition, owners, endMs))) continue;
+      steps.push([partition, owners.since]);
+    }
+    const hasLeft = this.hasLeft(view) && this.isDrained();
+    if (this.isStopped || (steps.length === 0 && !hasLeft)) return;
+    // What this node reports must hold after a crash as well: its data, and the view that it is based on.
+    await store.durable(store.lastSequence, 'flush');
+    try {
+      await propose(steps, hasLeft);
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      logger.debug({ reason: error.message }, 'a change of owners waits for the metadata group');
+    }
+  }
+
+  private async isDone(
+    view: MembershipView,
+    { number }: Member,
+    partition: Partition,
+    { change, former = [] }: PartitionOwners,
+    endMs: number,
+  ): Promise<boolean> {
+    if (former.includes(number)) return this.hasDropped(view, partition, endMs);
+    if (change === undefined || change.done.includes(number)) return false;
+    if (change.stage === 'switched') return this.deps.replicas.ownership.rejectsEarlierStages(partition, view.epoch);
+    return change.others.includes(number) && this.waitsFor(view, partition).length === 0;
+  }
+
+  /** Whether a leaving member no longer holds data, for itself or for others, and has no vote. */
+  private hasLeft(view: MembershipView): boolean {
+    const { self, hints } = this.deps;
+    const own = view.member(self);
+    return own?.state === 'leaving' && hints.isEmpty && !isNeeded(view.state, own);
+  }
+
+  /** Waits until clients have switched to other nodes, since a node that has left can serve no request. */
+  private isDrained(): boolean {
+    const { clock, drain, drainNoticeMs } = this.deps;
+    const nowMs = clock.monotonicMs();
+    if (this.drainedMs === undefined) {
+      this.drainedMs = nowMs;
+      drain(true);
+    }
+    return nowMs - this.drainedMs >= drainNoticeMs;
+  }
+
+  /** Cancels the drain if an operator has cancelled the `leave` at the last moment. */
+  private stay(): void {
+    if (this.drainedMs === undefined) return;
+    this.drainedMs = undefined;
+    this.deps.drain(false);
+  }
+
+  private async hasDropped(view: MembershipView, partition: Partition, endMs: number): Promise<boolean> {
+    const { replicas, store, clock, logger } = this.deps;
+    if (!replicas.ownership.rejectsEarlierStages(partition, view.epoch)) return false;
+    const causalClock = store.causalClock(partition);
+    if (causalClock.length > 0) {
+      const since = view.since(partition);
+      const isCovered = view.allOwnersOf(partition).every(({ id, state }) => {
+        const { latestSync } = replicas.of(partition).sync.peer(id);
+        return state === 'down' || (latestSync?.since === since && isSubset(causalClock, latestSync.causalClock));
+      });
+      if (!isCovered) return false;
+      logger.info({ partition }, 'the new owners have all of the partition: its copy here is dropped');
+      replicas.beginDrop(partition);
+    }
+    const replica = replicas.of(partition);
+    const job = this.deps.pacer.job(PACE);
+    for (;;) {
+      if (!replica.discardNext(KEYS_PER_STEP)) return true;
+      do await job.rest();
+      while (store.isBehind && !this.isStopped);
+      if (this.isStopped || clock.monotonicMs() >= endMs) return false;
+    }
+  }
+}

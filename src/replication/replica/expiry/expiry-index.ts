@@ -1,0 +1,216 @@
+import type { Container } from '../../../core/causality/container.ts';
+import { difference, NO_SIBLINGS, type Sibling, type Siblings } from '../../../core/causality/sibling-list.ts';
+import { timestampMs } from '../../../core/causality/timestamp.ts';
+import { orphanedExpiries } from '../../../core/crdt/expiry-entry.ts';
+import {
+  compareKeys,
+  decodedObjectKey,
+  type ObjectKey,
+  type Partition,
+  partition as partitionOf,
+} from '../../../core/ids.ts';
+import { arePermanent, dueMsOf, lastTimestamp } from '../../../core/reduction/reduction.ts';
+import { statsOf } from '../../../core/versions/sibling-stats.ts';
+import type { MetaPage, Store } from '../../../platform/contracts/ports.ts';
+
+export interface DueKey {
+  readonly record: string;
+  readonly dueMs: number;
+  readonly partition: Partition;
+  readonly key: ObjectKey;
+}
+
+/** `due/MS-IN-BASE-36/PARTITION/OBJECT-KEY`, without a value: ordered by time. */
+const DUE = 'due/';
+/** The same for postponed keys that have only tombstones. */
+const KEPT = 'kept/';
+const MS_DIGITS = 10;
+const READ_ENTRIES = 256;
+
+/** Everything up to `lastRecord` has been returned. */
+interface IndexCursor {
+  readonly prefix: string;
+  lastRecord: string;
+  /** There is nothing after `lastRecord` before this time. */
+  nextMs: number;
+  /** Whether due entries are left after the last page. */
+  hasBacklog: boolean;
+  /** The time of the earliest entry that was added behind the cursor during a backlog. */
+  missedMs: number | undefined;
+}
+
+const newCursor = (prefix: string): IndexCursor => ({
+  prefix,
+  lastRecord: prefix,
+  nextMs: 0,
+  hasBacklog: false,
+  missedMs: undefined,
+});
+
+/** A cursor finishes its backlog first. Otherwise late entries could keep it among those that it has just removed. */
+function rewind(cursor: IndexCursor, dueMs: number): void {
+  const before = cursor.prefix + timeOf(dueMs);
+  cursor.nextMs = Math.min(cursor.nextMs, dueMs);
+  if (compareKeys(before, cursor.lastRecord) >= 0) return;
+  if (cursor.hasBacklog) cursor.missedMs = Math.min(dueMs, cursor.missedMs ?? dueMs);
+  else cursor.lastRecord = before;
+}
+
+/**
+ * The expiry index: keys that have something to be dropped at a known time, ordered by that time. Stale entries are
+ * harmless.
+ *
+ * A cursor continues after the last returned entry: thousands may have been removed since the last checkpoint, and must
+ * not be scanned again.
+ */
+export class ExpiryIndex {
+  readonly dueCursor = newCursor(DUE);
+  /** For keys that could not be dropped when they were due. */
+  readonly retryCursor = newCursor(DUE);
+  /** A queue of its own: while a node is unreachable, tombstones pile up, and expired values must not wait for them. */
+  readonly tombstoneCursor = newCursor(KEPT);
+
+  /** The entries that {@link ExpiryIndex.remove} may delete: returned by the last `next`, and unchanged since. */
+  private returned = new Set<string>();
+
+  /** For each partition, the time by which all postponed entries of expired values are due again. */
+  private readonly postponedUntilMs = new Map<Partition, number>();
+
+  constructor(private readonly store: Pick<Store, 'meta' | 'applyMeta' | 'metaAfter'>) {}
+
+  /**
+   * Updates the index with each change of a key. {@link ExpiryIndex.onScanned} adds entries that were lost in a crash.
+   * Entries of replaced values are removed: a session that lives for a month may be prolonged with every request.
+   */
+  changed(
+    partition: Partition,
+    key: ObjectKey,
+    before: Container,
+    after: Container,
+    changed = difference(before.siblings, after.siblings),
+  ): void {
+    if (arePermanent(changed.removed) && arePermanent(changed.added)) return;
+    for (const dueMs of orphanTimesOf(after.siblings)) this.add(partition, key, dueMs);
+    const obsolete = new Set(dueTimesOf(changed.removed));
+    const left = obsolete.size === 0 ? NO_SIBLINGS : statsOf(after.siblings).collectable;
+    for (const one of left) if (obsolete.delete(dueMsOf(one) ?? 0) && obsolete.size === 0) break;
+    const changes = [
+      ...[...obsolete].map((dueMs) => ({ dueMs, value: undefined })),
+      ...dueTimesOf(changed.added).map((dueMs) => ({ dueMs, value: NO_VALUE })),
+    ];
+    if (changes.length === 0) return;
+    for (const { dueMs, value } of changes) if (value !== undefined) this.rewindTo(dueMs);
+    const records = changes.map(({ dueMs, value }) => ({ key: recordOf(partition, key, dueMs), value }));
+    // An added entry stays even if it was just returned: an expired value may leave a tombstone that is due already.
+    for (const record of records) this.returned.delete(record.key);
+    this.store.applyMeta(records);
+  }
+
+  /** Adds missing entries of a stored key, when all are scanned after a start. */
+  onScanned(partition: Partition, key: ObjectKey, { siblings }: Container): void {
+    for (const dueMs of [...dueTimesOf(siblings), ...orphanTimesOf(siblings)]) {
+      if (this.store.meta(recordOf(partition, key, dueMs)) === undefined) this.add(partition, key, dueMs);
+    }
+  }
+
+  add(partition: Partition, key: ObjectKey, dueMs: number, prefix = DUE): void {
+    this.rewindTo(dueMs, prefix);
+    this.store.applyMeta([{ key: recordOf(partition, key, dueMs, prefix), value: NO_VALUE }]);
+  }
+
+  /** Adds a later entry for a key that was due, so its returned one may go. `hasValue`: it has more than tombstones. */
+  postpone({ record, partition, key }: DueKey, untilMs: number, hasValue: boolean): void {
+    this.add(partition, key, untilMs, hasValue ? DUE : KEPT);
+    this.returned.add(record);
+    if (hasValue) this.postponedUntilMs.set(partition, Math.max(untilMs, this.postponedUntilMs.get(partition) ?? 0));
+  }
+
+  /** Whether the partition may have expired values that {@link ExpiryIndex.dueBy} does not show. */
+  hasPostponedValues(partition: Partition, nowMs: number): boolean {
+    return nowMs < (this.postponedUntilMs.get(partition) ?? 0);
+  }
+
+  /** All entries that are due and may have a value, without moving a cursor. Errors: storage-failed. */
+  *dueBy(nowMs: number): Generator<DueKey, void> {
+    for (let after: string | undefined = DUE; after !== undefined; ) {
+      const page: MetaPage = this.store.metaAfter(DUE, after, READ_ENTRIES);
+      for (const entry of page.keys.map(parse)) {
+        if (entry.dueMs > nowMs) return;
+        yield entry;
+      }
+      after = page.resumeAfter;
+    }
+  }
+
+  /**
+   * The next keys that were due by `untilMs`: at most `limit`, the earliest first. However few they are, more may follow
+   * until the cursor's `nextMs` is past that time. Errors: storage-failed.
+   */
+  next(cursor: IndexCursor, untilMs: number, limit: number): readonly DueKey[] {
+    if (untilMs < cursor.nextMs) return [];
+    const { keys, resumeAfter } = this.store.metaAfter(cursor.prefix, cursor.lastRecord, limit);
+    const following = keys.map(parse);
+    const due = following.filter(({ dueMs }) => dueMs <= untilMs);
+    const later = following[due.length];
+    if (later === undefined && resumeAfter !== undefined) {
+      cursor.lastRecord = resumeAfter;
+      cursor.nextMs = parse(resumeAfter).dueMs;
+    } else {
+      cursor.lastRecord = due.at(-1)?.record ?? cursor.lastRecord;
+      cursor.nextMs = later?.dueMs ?? Number.POSITIVE_INFINITY;
+    }
+    cursor.hasBacklog = Number.isFinite(cursor.nextMs) && cursor.nextMs <= untilMs;
+    if (!cursor.hasBacklog && cursor.missedMs !== undefined) {
+      rewind(cursor, cursor.missedMs);
+      cursor.missedMs = undefined;
+    }
+    this.returned = new Set(due.map(({ record }) => record));
+    return due;
+  }
+
+  /** Removes some of the keys that were returned last. Entries that a change has removed or added since are skipped. */
+  remove(keys: readonly DueKey[]): void {
+    const left = keys.filter(({ record }) => this.returned.has(record));
+    if (left.length > 0) this.store.applyMeta(left.map(({ record }) => ({ key: record, value: undefined })));
+  }
+
+  /** Moves the cursors back for a new entry that they have passed: a value may have expired before it arrives. */
+  private rewindTo(dueMs: number, prefix = DUE): void {
+    for (const cursor of prefix === DUE ? [this.dueCursor, this.retryCursor] : [this.tombstoneCursor])
+      rewind(cursor, dueMs);
+  }
+}
+
+function dueTimesOf(siblings: readonly Sibling[]): readonly number[] {
+  if (arePermanent(siblings)) return NO_TIMES;
+  const times = statsOf(siblings).collectable.flatMap((one) => dueMsOf(one) ?? []);
+  return times.length < 2 ? times : [...new Set(times)];
+}
+
+/** What removals have left of a set or map is due at once. */
+function orphanTimesOf(siblings: Siblings): readonly number[] {
+  const orphans = orphanedExpiries(siblings);
+  return orphans.length === 0 ? NO_TIMES : [timestampMs(lastTimestamp(orphans))];
+}
+
+const NO_TIMES: readonly number[] = [];
+
+const NO_VALUE = new Uint8Array(0);
+
+function recordOf(partition: Partition, key: ObjectKey, dueMs: number, prefix = DUE): string {
+  return `${prefix}${timeOf(dueMs)}/${partition}/${key}`;
+}
+
+const timeOf = (dueMs: number): string => dueMs.toString(36).padStart(MS_DIGITS, '0');
+
+function parse(record: string): DueKey {
+  const start = record.indexOf('/') + 1;
+  const time = start + MS_DIGITS;
+  const end = record.indexOf('/', time + 1);
+  return {
+    record,
+    dueMs: Number.parseInt(record.slice(start, time), 36),
+    partition: partitionOf(Number(record.slice(time + 1, end))),
+    key: decodedObjectKey(record.slice(end + 1)),
+  };
+}

@@ -1,0 +1,163 @@
+import { type ByteReader, ByteWriter, DecodeError } from '../../../core/bytes.ts';
+import { readContainer, writeContainer } from '../../../core/causality/container.ts';
+import { type Dot, readDot, writeDot } from '../../../core/causality/dot.ts';
+import { type DotSet, EMPTY_DOTS, readDotSet, subtract, union, writeDotSet } from '../../../core/causality/dot-set.ts';
+import { MissingVersions } from '../../../core/causality/partial-container.ts';
+import type { NodeId } from '../../../core/ids.ts';
+import { messageOf } from '../../../platform/contracts/errors.ts';
+import type { Store } from '../../../platform/contracts/ports.ts';
+import type { Calls } from '../../../platform/rpc/calls.ts';
+import type { RequestHandler } from '../../../platform/rpc/incoming.ts';
+import { defineMethod } from '../../../platform/rpc/method.ts';
+import { rethrowIfBug } from '../partition/record-errors.ts';
+import type { Admit } from '../preconditions.ts';
+import type { Replicas } from '../replicas.ts';
+import type { ReplicateRequest } from '../writes/replicated-write.ts';
+import { readAddress, writeAddress } from './key-address.ts';
+
+/** Makes an owner merge a write: from its coordinator, a read repair or a hint. */
+export const REPLICATE = defineMethod('replicate', 5, {
+  batchId: 7,
+  hasEpoch: true,
+  latencyOf: 'writes',
+  keyOf: readAddress,
+});
+
+/** The reply to a replicate request once the write is durable. */
+export const ACK: Uint8Array = new Uint8Array(0);
+
+/**
+ * The reply to a delta, if the owner lacks writes that its coordinator has. If one of them may be to the same key, the
+ * coordinator then sends their deltas, or the whole container.
+ */
+export function lackingWritesReply(dots: DotSet): Uint8Array {
+  const out = new ByteWriter();
+  writeDotSet(out, dots);
+  return out.view();
+}
+
+export function readLackingWrites(source: ByteReader): DotSet {
+  const dots = readDotSet(source);
+  source.end();
+  return dots;
+}
+
+export interface IngestDeps {
+  readonly replicas: Replicas;
+  readonly store: Store;
+  readonly admit: Admit;
+}
+
+/**
+ * Accepts a write from its coordinator, a read repair or a hint. Resolves when it is durable; undefined if it already
+ * is. Errors: conflict, not-ready, overloaded, disk-full, storage-failed, MissingVersions; nothing was stored.
+ */
+export type IngestWrite = (write: ReplicateRequest) => Promise<void> | undefined;
+
+/** The entry point for replicated writes, including those that this node sends to itself. */
+export function writeIngester({ replicas, store, admit }: IngestDeps): IngestWrite {
+  return (write) => {
+    admit('replicate', write);
+    const sequence = replicas.merge(write);
+    if (sequence === 0) return undefined;
+    // The sender then deletes its hint, so the write must be on disk, whatever the durability setting (rule
+    // hint-until-durable).
+    const durability = write.isHintDelivery ? 'flush' : replicas.ownership.durability(write.epoch);
+    return store.durable(sequence, durability);
+  };
+}
+
+export function replicateHandler(ingest: IngestWrite, replicas: Replicas): RequestHandler {
+  const lackingOf = ({ deltaClock, partition }: ReplicateRequest): DotSet =>
+    deltaClock === undefined ? EMPTY_DOTS : subtract(deltaClock, replicas.of(partition).causalClock);
+  return (body, request) => {
+    const write = readReplicateRequest(body);
+    try {
+      const flush = ingest(write);
+      const lacking = lackingOf(write);
+      return request.replyAfter(flush, lacking.length > 0 ? lackingWritesReply(lacking) : ACK);
+    } catch (error) {
+      if (!(error instanceof MissingVersions)) throw error;
+      request.reply(lackingWritesReply(union(error.dots, lackingOf(write))));
+    }
+  };
+}
+
+export interface ReplicateDeps {
+  readonly self: NodeId;
+  readonly calls: Calls;
+  readonly ingest: IngestWrite;
+}
+
+/** `failure`: why the owner has not stored the write durably, as text; undefined if it has. */
+export type ReplicateCallback = (failure: string | undefined) => void;
+
+const message = new ByteWriter();
+
+/**
+ * Sends a hint, or the result of a read (read repair), to one of the key's owners. A client's write is sent by
+ * its replication machine instead. Calls `done` once, which may be before this returns if the owner is this node.
+ */
+export function sendRepair(
+  { self, calls, ingest }: ReplicateDeps,
+  owner: NodeId,
+  write: ReplicateRequest,
+  timeoutMs: number,
+  done: ReplicateCallback,
+): void {
+  if (owner === self) return replicateLocally(calls, ingest, write, done);
+  writeReplicateRequest(message.reset(), write);
+  calls.call(owner, REPLICATE, message.view(), timeoutMs, (outcome) => {
+    if (outcome.kind === 'reply') done(undefined);
+    else done(outcome.kind === 'failed' ? outcome.reason : outcome.message);
+  });
+}
+
+function replicateLocally(calls: Calls, ingest: IngestWrite, write: ReplicateRequest, done: ReplicateCallback): void {
+  if (calls.isStopped) return done('this node is stopping');
+  try {
+    const flush = ingest(write);
+    if (flush === undefined) return done(undefined);
+    flush.then(
+      () => done(undefined),
+      (error: unknown) => done(messageOf(error)),
+    );
+  } catch (error) {
+    rethrowIfBug(error);
+    done(error.message);
+  }
+}
+
+/** The flags of a request. */
+const HINT_DELIVERY = 1;
+const WRITE_BACK = 2;
+const DELTA = 16;
+
+export function writeReplicateRequest(out: ByteWriter, request: ReplicateRequest): void {
+  writeAddress(out, request);
+  out.u8(
+    (request.isHintDelivery === true ? HINT_DELIVERY : 0) |
+      (request.writeBack === true ? WRITE_BACK : 0) |
+      (request.deltaClock === undefined ? 0 : DELTA),
+  );
+  if (request.deltaClock !== undefined) writeDotSet(out, request.deltaClock);
+  out.varint(request.dots.length);
+  for (const dot of request.dots) writeDot(out, dot);
+  writeContainer(out, request.container);
+}
+
+export function readReplicateRequest(source: ByteReader): ReplicateRequest {
+  const { epoch, partition, key } = readAddress(source);
+  const flags = source.u8();
+  if ((flags & ~(HINT_DELIVERY | WRITE_BACK | DELTA)) !== 0) throw new DecodeError('an unknown flag');
+  const deltaClock = (flags & DELTA) === 0 ? undefined : readDotSet(source);
+  const count = source.count('dots');
+  // Nearly all requests have one dot. An array literal allocates one slot, where `push` would reserve 17.
+  const dots: Dot[] = count === 0 ? [] : [readDot(source)];
+  for (let i = 1; i < count; i++) dots.push(readDot(source));
+  const container = readContainer(source);
+  source.end();
+  // No spread: it takes microseconds, and this runs for every write.
+  const [isHintDelivery, writeBack] = [(flags & HINT_DELIVERY) !== 0, (flags & WRITE_BACK) !== 0];
+  return { epoch, partition, key, dots, container, isHintDelivery, writeBack, deltaClock };
+}

@@ -1,0 +1,253 @@
+import { ByteReader, ByteWriter, tryDecode } from '../../../core/bytes.ts';
+import { type Actor, type Dot, readActor, writeActor } from '../../../core/causality/dot.ts';
+import {
+  addDot,
+  contiguousUpTo,
+  type DotSet,
+  dotCount,
+  EMPTY_DOTS,
+  hasDot,
+  subtract,
+  withoutFloors,
+} from '../../../core/causality/dot-set.ts';
+import { decodedObjectKey, type ObjectKey, type Partition } from '../../../core/ids.ts';
+import { tryStore } from '../../../platform/contracts/errors.ts';
+import type { MetaChange, Store } from '../../../platform/contracts/ports.ts';
+
+/** The keys of one actor's writes, from the counter `first` on. Dots that were never seen have empty slots. */
+interface ActorKeys {
+  first: number;
+  readonly keys: ObjectKey[];
+}
+
+const SLOTS_MAX = 262_144;
+/** A dot that is further ahead drops the others: that costs less than the empty slots in between. */
+const GAP_MAX = 1024;
+/**
+ * A busy key may delete thousands of racing puts a second, too many to report with each read. So only those within this
+ * many dots of an actor's latest are reported: a replica that gets the latest also gets the effect of the others.
+ */
+const DELETIONS_WINDOW = 64;
+/** Above this many missing writes, their keys are not looked up: a full comparison may leave millions. */
+const DOTS_LOOKED_UP_MAX = 8192;
+
+/** The logs of all partitions of a node, which share one limit. */
+export class DotLogs {
+  private readonly logs = new Set<DotLog>();
+  /** Slots in memory, including empty ones. */
+  size = 0;
+
+  constructor(readonly slotsMax = SLOTS_MAX) {}
+
+  add(): DotLog {
+    const log = new DotLog(this);
+    this.logs.add(log);
+    return log;
+  }
+
+  remove(log: DotLog): void {
+    log.forgetAll();
+    this.logs.delete(log);
+  }
+
+  /** Until then, even writes that all owners have stay in the logs, for readers that ask what has changed. */
+  get isHalfFull(): boolean {
+    return this.size > this.slotsMax / 2;
+  }
+
+  keepWithinLimit(): void {
+    if (this.size > this.slotsMax) for (const log of this.logs) log.forgetHalf();
+  }
+}
+
+/**
+ * The keys of a partition's recent writes: the dot-key map of DottedDB. With it this owner can send another one the
+ * writes that it lacks without scanning the partition, and can tell readers of deletes, which leave no sibling.
+ *
+ * It is in memory and may forget any write at any time. Then the partition is compared in full. It never names a wrong
+ * key. A node that is stopped stores it for the next start ({@link storeDotLogs}).
+ */
+export class DotLog {
+  readonly actors = new Map<Actor, ActorKeys>();
+  /** For each key, the logged writes that left no sibling. */
+  private deletions: Map<ObjectKey, DotSet> | undefined;
+
+  constructor(private readonly all: DotLogs) {}
+
+  add(dot: Dot, key: ObjectKey, isDeletion = false): void {
+    const { actor, counter } = dot;
+    let known = this.actors.get(actor);
+    if (known !== undefined && counter > known.first + known.keys.length + GAP_MAX) {
+      this.forget(actor, known, known.keys.length);
+      known = undefined;
+    }
+    if (known === undefined) {
+      known = { first: counter, keys: [] };
+      this.actors.set(actor, known);
+    }
+    if (counter < known.first) return;
+    this.all.size -= known.keys.length;
+    known.keys[counter - known.first] = key;
+    this.all.size += known.keys.length;
+    if (isDeletion) {
+      this.deletions ??= new Map();
+      const older = counter > DELETIONS_WINDOW ? [{ actor, runs: [1, counter - DELETIONS_WINDOW] }] : EMPTY_DOTS;
+      this.deletions.set(key, addDot(subtract(this.deletionsOf(key), older), dot));
+    }
+    this.all.keepWithinLimit();
+  }
+
+  get isHalfFull(): boolean {
+    return this.all.isHalfFull;
+  }
+
+  keyOf({ actor, counter }: Dot): ObjectKey | undefined {
+    const known = this.actors.get(actor);
+    return known?.keys[counter - known.first];
+  }
+
+  /** Those of these writes that may be to the key. Undefined if they are too many to tell. */
+  writesTo(key: ObjectKey, writes: DotSet): readonly Dot[] | undefined {
+    const named = withoutFloors(writes);
+    return dotCount(named) > DOTS_LOOKED_UP_MAX ? undefined : this.dotsOf(key, named);
+  }
+
+  /** Those of the dots that are writes to this key, or whose key is forgotten. Hot path: others allocate nothing. */
+  dotsOf(key: ObjectKey, among: DotSet): readonly Dot[] {
+    const found: Dot[] = [];
+    for (const { actor, runs } of among) {
+      const { first = 0, keys = [] } = this.actors.get(actor) ?? {};
+      for (let i = 0; i < runs.length; i += 2)
+        for (let counter = runs[i] ?? 0; counter <= (runs[i + 1] ?? 0); counter++)
+          if ((keys[counter - first] ?? key) === key) found.push({ actor, counter });
+    }
+    return found;
+  }
+
+  /** The key's logged writes that left no sibling. A replica whose clock lacks one of them may still have the value. */
+  deletionsOf(key: ObjectKey): DotSet {
+    return this.deletions?.get(key) ?? EMPTY_DOTS;
+  }
+
+  /**
+   * Forgets each actor's oldest writes, up to the first one that one of `clocks` lacks. The later half stays, for
+   * readers of feeds that reconnect.
+   */
+  forgetKnown(clocks: readonly DotSet[]): void {
+    for (const [actor, known] of this.actors) {
+      let end = known.first + Math.floor(known.keys.length / 2) - 1;
+      for (const causalClock of clocks)
+        end = Math.min(end, contiguousUpTo(causalClock, { actor, counter: known.first }));
+      if (end >= known.first) this.forget(actor, known, end - known.first + 1);
+    }
+  }
+
+  forgetAll(): void {
+    for (const [actor, known] of this.actors) this.forget(actor, known, known.keys.length);
+  }
+
+  forgetHalf(): void {
+    for (const [actor, known] of this.actors) this.forget(actor, known, Math.ceil(known.keys.length / 2));
+  }
+
+  private forget(actor: Actor, known: ActorKeys, count: number): void {
+    const forgotten: DotSet = [{ actor, runs: [known.first, known.first + count - 1] }];
+    for (const key of known.keys.splice(0, count)) {
+      const before = this.deletions?.get(key);
+      if (before === undefined) continue;
+      const left = subtract(before, forgotten);
+      if (left.length > 0) this.deletions?.set(key, left);
+      else this.deletions?.delete(key);
+    }
+    known.first += count;
+    this.all.size -= count;
+    if (known.keys.length === 0) this.actors.delete(actor);
+  }
+}
+
+/**
+ * The keys of the first `limit` dots, each with all of its dots, even those after the limit. Undefined if the key of a
+ * dot is not known.
+ *
+ * Why all: an owner that merges a key with only some of its dots lacks the rest, and nothing would show that those
+ * writes have been replaced. A late message with one would come back and stay.
+ */
+export function keysOfDots(
+  log: DotLog,
+  dots: Iterable<Dot>,
+  limit: number,
+): ReadonlyMap<ObjectKey, readonly Dot[]> | undefined {
+  const keys = new Map<ObjectKey, Dot[]>();
+  let count = 0;
+  for (const dot of dots) {
+    const key = log.keyOf(dot);
+    if (key === undefined) return undefined;
+    const named = keys.get(key);
+    if (named !== undefined) named.push(dot);
+    else if (count < limit) keys.set(key, [dot]);
+    count++;
+  }
+  return keys;
+}
+
+/** The maximum size of the records of all partitions together. */
+const RECORD_BYTES_MAX = 16 * 1024 * 1024;
+const EMPTY_SLOT = 0;
+const WRITE = 1;
+const DELETION = 2;
+
+const recordOf = (partition: Partition): string => `dot-log/${partition}`;
+
+/**
+ * Stores the dot logs, so that the next start knows the recent writes. Does nothing if the disk is full or failed.
+ *
+ * A record may be older than the replica: a dot names one write for ever, so what the record says stays true. After a
+ * crash, the last writes come from the write-ahead log.
+ */
+export function storeDotLogs(
+  store: Pick<Store, 'applyMeta' | 'hasSpaceFor'>,
+  replicas: readonly { readonly partition: Partition; readonly dotLog: DotLog }[],
+): void {
+  const changes = replicas.map(({ partition, dotLog }): MetaChange => {
+    const value = dotLog.actors.size === 0 ? undefined : encodeLog(dotLog, RECORD_BYTES_MAX / replicas.length);
+    return { key: recordOf(partition), value };
+  });
+  const bytes = changes.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
+  if (changes.length > 0 && store.hasSpaceFor(bytes)) tryStore(() => store.applyMeta(changes));
+}
+
+/** Adds the writes of the stored record to the log, if it is readable. */
+export function restoreDotLog(store: Pick<Store, 'meta'>, partition: Partition, dotLog: DotLog): void {
+  const record = tryStore(() => store.meta(recordOf(partition)));
+  if (record !== undefined) tryDecode(() => readLog(new ByteReader(record), dotLog));
+}
+
+/** The latest writes that fit. For each actor `[actor][first counter][count]`, then per slot `[u8 kind][key]?`. */
+function encodeLog(log: DotLog, bytesMax: number): Uint8Array {
+  const out = new ByteWriter().varint(log.actors.size);
+  for (const [actor, { first, keys }] of log.actors) {
+    let bytes = 0;
+    let from = keys.length;
+    while (from > 0 && bytes < bytesMax / log.actors.size) bytes += 3 + 2 * (keys[--from]?.length ?? 0);
+    writeActor(out, actor);
+    out.varint(first + from).varint(keys.length - from);
+    for (let at = from; at < keys.length; at++) {
+      const key = keys[at];
+      if (key === undefined) out.u8(EMPTY_SLOT);
+      else out.u8(hasDot(log.deletionsOf(key), { actor, counter: first + at }) ? DELETION : WRITE).string(key);
+    }
+  }
+  return out.copy();
+}
+
+function readLog(source: ByteReader, log: DotLog): void {
+  for (let actors = source.varint(); actors > 0; actors--) {
+    const actor = readActor(source);
+    const first = source.varint();
+    const end = first + source.varint();
+    for (let counter = first; counter < end; counter++) {
+      const kind = source.u8();
+      if (kind !== EMPTY_SLOT) log.add({ actor, counter }, decodedObjectKey(source.string()), kind === DELETION);
+    }
+  }
+}

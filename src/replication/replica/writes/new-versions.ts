@@ -1,0 +1,184 @@
+import { ByteWriter } from '../../../core/bytes.ts';
+import { type Container, coordinateWrite, dotsOf } from '../../../core/causality/container.ts';
+import type { Dot } from '../../../core/causality/dot.ts';
+import { type DotSet, hasDot, union } from '../../../core/causality/dot-set.ts';
+import type { Sibling } from '../../../core/causality/sibling-list.ts';
+import { expiryTimeMs, NO_TIMESTAMP, type Timestamp } from '../../../core/causality/timestamp.ts';
+import { encodeOperation, withRoundedNumbers } from '../../../core/crdt/operation.ts';
+import { NO_STATES } from '../../../core/crdt/sum-states.ts';
+import { isForwardedName } from '../../../core/idempotency/forwarded-name.ts';
+import { MISMATCH_DETAIL } from '../../../core/idempotency/mismatch.ts';
+import { receiptsLifeMs, receiptsOf, receiptWith } from '../../../core/idempotency/receipts.ts';
+import type { Partition } from '../../../core/ids.ts';
+import { lastTimestamp, visible } from '../../../core/reduction/reduction.ts';
+import { hasCrdtEntries } from '../../../core/versions/encoded-version.ts';
+import { LWW_FOREVER } from '../../../core/versions/kind.ts';
+import { withTimestamp } from '../../../core/versions/legacy-receipts.ts';
+import { EncodedReceipt } from '../../../core/versions/receipt.ts';
+import { valuesIn } from '../../../core/versions/sibling-stats.ts';
+import { encodeVersion, headOf, NO_CONTENT, timestampOf } from '../../../core/versions/version.ts';
+import { StoreError } from '../../../platform/contracts/errors.ts';
+import type { Sequence } from '../../../platform/contracts/ports.ts';
+import type { HybridClock } from '../hybrid-clock.ts';
+import type { ClientWrite, FirstAttempt, MayContinue, NewWrite } from './client-write.ts';
+import { CrdtOperations, type CrdtOperationsDeps } from './crdt-operations.ts';
+import { touchValues } from './touch-values.ts';
+
+export interface NewVersionsDeps extends CrdtOperationsDeps {
+  readonly hlc: Pick<HybridClock, 'next' | 'observe' | 'reserve'>;
+  readonly checksum32: (bytes: Uint8Array) => number;
+  /** How many marked receipts of each sort a write inherits. */
+  readonly markedQuota: () => number;
+  /** Omits the inherited receipts of forwarded puts and retries of which this owner has applied every copy. */
+  readonly withoutSpent?: (partition: Partition, receipts: readonly EncodedReceipt[]) => readonly EncodedReceipt[];
+}
+
+/** Creates versions of clients' writes, and recognises retries of applied writes. */
+export class NewVersions {
+  private readonly scratch = new ByteWriter();
+  private readonly operations: CrdtOperations;
+
+  constructor(private readonly deps: NewVersionsDeps) {
+    this.operations = new CrdtOperations(deps, (write) => this.digest(write));
+  }
+
+  /**
+   * The container after the write; stores nothing. A fallback has an empty clock, and no `owned` partition.
+   * Errors: wrong-type, value-too-large, and those of {@link touchValues}.
+   */
+  make(
+    write: ClientWrite,
+    dot: Dot,
+    container: Container,
+    causalClock: DotSet,
+    mayContinue: MayContinue,
+    owned?: Partition,
+  ): NewWrite {
+    const { change } = write;
+    if (change.kind === 'operate')
+      return this.operations.make(write, change.operation, dot, { container, causalClock, mayContinue });
+    if (change.kind === 'touch') {
+      const nowMs = this.deps.nowMs();
+      const shown = visible(container.siblings, this.deps.lwwUntil(write.key), nowMs);
+      return touchValues(write, dot, { container, visible: shown, causalClock, nowMs });
+    }
+    // Later than all siblings, replaced or not: under LWW, the write must not lose to an earlier one.
+    const latest = Math.max(write.rank ?? NO_TIMESTAMP, lastTimestamp(container.siblings)) as Timestamp;
+    const timestamp = write.timestamp ?? this.deps.hlc.next(latest);
+    const isOvertaken = write.timestamp !== undefined && timestamp <= latest;
+    let seen = write.context ?? (isOvertaken ? earlierThan(timestamp, container) : undefined);
+    // A blind put may replace earlier writes that race it, whether or not the bucket still uses LWW. Covering them here
+    // removes them at once, where LWW would have to wait for an `LwwProof`.
+    if (seen !== undefined && write.isBlind && change.kind === 'put' && this.deps.lwwUntil(write.key) === LWW_FOREVER)
+      seen = union(seen, earlierThan(timestamp, container));
+    const context = hasCrdtEntries(container.siblings) ? this.operations.coveredByValue(write, seen, container) : seen;
+    const version = this.encode(write, dot, container, context ?? dotsOf(container), timestamp, owned);
+    const { stored, covered } = coordinateWrite(container, causalClock, dot, version, context);
+    const written = { stored, covered, dots: [dot], visibleDots: [dot], sums: NO_STATES, timestamp };
+    if (change.kind === 'put') return written;
+    const before = { container, causalClock, mayContinue };
+    return this.operations.withUncheckedReceipt(this.operations.withRemovedSums(written, write, before), write, before);
+  }
+
+  /** `covered` has the dots of the siblings that it replaces. Undefined for a delete that needs no tombstone. */
+  private encode(
+    write: ClientWrite,
+    dot: Dot,
+    before: Container,
+    covered: DotSet,
+    timestamp: Timestamp,
+    owned: Partition | undefined,
+  ): Uint8Array | undefined {
+    const { nowMs, lwwUntil, markedQuota, withoutSpent } = this.deps;
+    const { key, change, ttlMs, rank, majorityZone } = write;
+    const isLww = lwwUntil(key) === LWW_FOREVER;
+    // LWW losers leave their receipts in tombstones, which go once a later write has those. The receipt of a value is
+    // not taken: that would make the value lose by rank (rule ranked-races), even if the bucket keeps siblings by now.
+    const replaced = before.siblings.filter(
+      (one) => hasDot(covered, one.dot) || (isLww && headOf(one.version).isTombstone),
+    );
+    const all = inheritedReceipts(write, replaced, covered, timestamp, markedQuota());
+    // A sibling that stays may be another copy of a put that the client has read. Only the receipt makes it lose.
+    const mayDrop = owned !== undefined && replaced.length === before.siblings.length;
+    const inherited = mayDrop && withoutSpent !== undefined ? withoutSpent(owned, all) : all;
+    const own = this.receiptFor(write, dot, timestamp);
+    const receipts = own === undefined ? inherited : [own, ...inherited];
+    const isTombstone = change.kind === 'delete';
+    if (isTombstone && receipts.length === 0 && timestamp > lwwUntil(key)) return undefined;
+    const lifeMs = isTombstone && receipts.length > 0 ? receiptsLifeMs(receipts) : ttlMs;
+    const { value, contentType, meta } = change.kind === 'put' ? change : NO_CONTENT;
+    return encodeVersion({
+      timestamp,
+      expiresMs: lifeMs === undefined ? undefined : expiryTimeMs(timestamp, nowMs(), lifeMs),
+      isTombstone,
+      rank,
+      majorityZone,
+      receipts,
+      value,
+      contentType,
+      meta,
+    });
+  }
+
+  reserveTimestamps(sequence: Sequence): Sequence {
+    return this.deps.hlc.reserve(sequence);
+  }
+
+  /** The dots of an earlier attempt with the same `Idempotency-Key`. Errors: idempotency-mismatch. */
+  dotsOfFirstAttempt(write: ClientWrite, { siblings }: Container): readonly Dot[] | undefined {
+    const receipt = this.receiptOf(write.idempotencyKey, write.change.kind === 'operate', siblings);
+    if (receipt === undefined || receipt.digest === this.digest(write)) return receipt?.dots;
+    throw new StoreError('idempotency-mismatch', MISMATCH_DETAIL, { field: 'Idempotency-Key', retryable: false });
+  }
+
+  receiptOf(name: string | undefined, isOperation: boolean, siblings: readonly Sibling[]): FirstAttempt | undefined {
+    if (name === undefined) return undefined;
+    if (isOperation) return this.operations.receiptWith(siblings, name);
+    const receipt = receiptWith(valuesIn(siblings), name);
+    return receipt && { dots: [receipt.dot], digest: receipt.tag };
+  }
+
+  /** The receipt of a put or delete. Undefined if it has no `Idempotency-Key`. */
+  receiptFor(write: ClientWrite, dot: Dot, timestamp: Timestamp): EncodedReceipt | undefined {
+    const { idempotencyKey, attempt } = write;
+    if (idempotencyKey === undefined) return undefined;
+    const isRetry = attempt === 'retry';
+    return EncodedReceipt.of({ idempotencyKey, tag: this.digest(write), isRetry, dot, timestamp });
+  }
+
+  /**
+   * The hash for receipts, which must stay stable: so it rounds the numbers of a map, as earlier releases did. It omits
+   * the TTL: a bucket's may change before a retry.
+   */
+  digest({ change, idempotencyKey = '' }: Pick<ClientWrite, 'change' | 'idempotencyKey'>): number {
+    // The digest detects a client that reuses a name. A generated name is never reused, so it needs none.
+    if (isForwardedName(idempotencyKey)) return 0;
+    const { checksum32 } = this.deps;
+    const out = this.scratch.reset();
+    if (change.kind === 'put') {
+      out.string(change.contentType);
+      for (const [name, text] of change.meta) out.string(name).string(text);
+      out.u32(checksum32(change.value));
+    } else if (change.kind === 'operate')
+      out.string('').u32(checksum32(encodeOperation(withRoundedNumbers(change.operation))));
+    return checksum32(out.view()) >>> 0;
+  }
+}
+
+function inheritedReceipts(
+  { receipts }: ClientWrite,
+  replaced: readonly Sibling[],
+  covered: DotSet,
+  timestamp: Timestamp,
+  markedQuota: number,
+): readonly EncodedReceipt[] {
+  // Legacy: older contexts have receipts without timestamps. This can go with those in `readFacts`.
+  const seen = receipts
+    ?.filter((one) => hasDot(covered, one.dot))
+    .map((one) => (one.hasTimestamp ? one : withTimestamp(one, timestamp)));
+  return receiptsOf(replaced, seen, markedQuota);
+}
+
+/** What an LWW put without a context replaces: not all siblings, since later writes may have arrived before it. */
+const earlierThan = (timestamp: Timestamp, { siblings }: Container): DotSet =>
+  dotsOf({ siblings: siblings.filter(({ version }) => timestampOf(version) < timestamp) });

@@ -1,0 +1,215 @@
+import { Hono } from 'hono';
+import { quorumProblem } from '../../../core/quorum/quorum-spec.ts';
+import { withExactNumbers } from '../../../core/text/exact-json.ts';
+import { StoreError } from '../../../platform/contracts/errors.ts';
+import { batchDemand, FEW_KEYS_MAX, smallBatchDemand } from '../../serving/admission/demand.ts';
+import { longestWaitMs } from '../../serving/admission/work-kinds.ts';
+import { type Environment, nodeHandler } from '../environment.ts';
+import type { HttpContext } from '../http-context.ts';
+import { BATCH_ITEMS_MAX, batchBytesMax, batchValuesMax } from '../http-limits.ts';
+import { allow } from '../middleware/allow.ts';
+import { readMessagePack } from '../request/message-pack.ts';
+import { batchParameters } from '../request/query-parameters.ts';
+import { collectBody, parseJson } from '../request/request-body.ts';
+import type { RequestContext } from '../request/request-context.ts';
+import type { RequestHeaders } from '../request/request-headers.ts';
+import { badHeader, rejectContentEncoding } from '../request/request-headers.ts';
+import { BATCH_PREFIX, decodeBucket } from '../request/request-target.ts';
+import { backlogCheck, defaultTimeoutMs, takeTurn } from '../request/request-turn.ts';
+import { rejectConditionalWrite } from '../request/write-condition.ts';
+import { JSON_TYPE, LINES_TYPE } from '../response/representations.ts';
+import { sendBytes } from '../response/response.ts';
+import { type BatchItem, isMapUpdate, readItems, withExactOperation } from './batch-items.ts';
+import {
+  BatchRunner,
+  batchJson,
+  batchMessagePack,
+  type ItemOutcome,
+  redacted,
+  valueBytesOf,
+  withoutValues,
+} from './batch-runner.ts';
+import { streamLines } from './batch-stream.ts';
+
+/** Encoding the response to more items is long work. */
+const SMALL_BATCH_ITEMS = 128;
+
+interface Format {
+  readonly type: string;
+  read(body: Buffer, valuesMax: number): readonly unknown[];
+  write(outcomes: readonly ItemOutcome[], headers: RequestHeaders): Buffer;
+}
+
+const JSON_FORMAT: Format = {
+  type: JSON_TYPE,
+  read: jsonItems,
+  write: batchJson,
+};
+const MESSAGE_PACK: Format = {
+  type: 'application/msgpack',
+  read: (body, valuesMax) => itemsOf(readMessagePack(body, valuesMax)),
+  write: batchMessagePack,
+};
+
+/** The token must allow each item: `BatchRunner` checks that. */
+export const batchRoutes = new Hono<Environment>().post('/v1/batch/:bucket', allow('token'), nodeHandler(serve));
+
+/** Serves many operations in one request, in the format in which they were sent. */
+async function serve(http: HttpContext, ctx: RequestContext): Promise<void> {
+  rejectConditionalWrite(ctx.headers);
+  const bucket = decodeBucket(ctx.path.slice(BATCH_PREFIX.length));
+  const parameters = batchParameters(ctx.query);
+  checkQuorums(http, bucket, parameters);
+  rejectItemHeaders(ctx.headers);
+  rejectContentEncoding(ctx.headers, 'bodies');
+  const type = (ctx.headers.contentType ?? '').replace(/\s*;.*/s, '').toLowerCase();
+  const runner = new BatchRunner(http, ctx, bucket, parameters);
+  if (type === LINES_TYPE) return streamLines(runner);
+  const format = [JSON_FORMAT, MESSAGE_PACK].find((known) => known.type === type);
+  if (format !== undefined) return serveBatch(runner, format);
+  const types = `${JSON_FORMAT.type}, ${MESSAGE_PACK.type} or ${LINES_TYPE}`;
+  throw new StoreError('unsupported-media-type', `a batch must be ${types}`, { field: 'Content-Type' });
+}
+
+/** Ignoring these headers would break retry detection or overwrite values. */
+function rejectItemHeaders({ causalContext, idempotencyKey, meta }: RequestHeaders): void {
+  const reject = (field: string, itemField: string): never => {
+    throw badHeader(field, `in a batch each item has its own ${field}, as \`${itemField}\``);
+  };
+  if (causalContext !== undefined) reject('Causal-Context', 'context');
+  if (idempotencyKey !== undefined) reject('Idempotency-Key', 'idempotencyKey');
+  if (meta !== undefined) reject(`Quorate-Meta-${meta[0]?.[0]}`, 'meta');
+}
+
+/** Checks the request's quorums, so that a mistyped one is noticed even if no item uses it. */
+function checkQuorums(http: HttpContext, bucket: string, { r, pr, w, pw }: ReturnType<typeof batchParameters>): void {
+  if (r === undefined && pr === undefined && w === undefined && pw === undefined) return;
+  const { n } = http.api.cluster();
+  const defaults = http.api.bucket(bucket);
+  const check = (name: 'r' | 'w', total = defaults[name], owners: typeof total = 0): void => {
+    const problem = quorumProblem({ total, owners }, n);
+    if (problem === undefined) return;
+    const field = problem.part === 'total' ? name : `p${name}`;
+    throw new StoreError('bad-parameter', `${field}: ${problem.reason}`, { field });
+  };
+  check('r', r, pr);
+  check('w', w, pw);
+}
+
+async function serveBatch(runner: BatchRunner, format: Format): Promise<void> {
+  const { http, ctx, bucket, parameters } = runner;
+  const { limits, clock } = http.options;
+  const bytesMax = batchBytesMax(limits);
+  const body = await collectBody(http, ctx, bytesMax, { checkLoad: backlogCheck(http, bucket, batchDemand) });
+  const arrivedMs = clock.monotonicMs();
+  runner.placeMs = arrivedMs;
+  const items = await readItems(http, bucket, await parseInTurn(runner, format, body));
+  const defaultMs = defaultTimeoutMs(http, body.length);
+  if (items.some(({ change }) => change !== undefined)) {
+    const waitMsMax = longestWaitMs('batches', parameters.timeoutMs, defaultMs);
+    await waitForDisk(http, ctx, body.length, arrivedMs + waitMsMax - clock.monotonicMs());
+  }
+  const running = runAll(runner, items, defaultMs + ctx.deadline.extensionSince(arrivedMs, ctx), bytesMax);
+  ctx.grant?.release();
+  const done = await running;
+  const failed = done.find((outcome) => outcome.kind === 'failed');
+  http.api.slowBulk.noteBatch(bucket, items.length, arrivedMs, failed?.error.code);
+  if (items.length > SMALL_BATCH_ITEMS) await http.tickBudget.nextStep();
+  const rejection = http.guard?.rejection(ctx);
+  const outcomes = rejection === undefined ? done : done.map((outcome) => redacted(outcome, rejection));
+  const headers = [...http.newHeaders(), 'Content-Type', format.type];
+  const epoch = epochOf(outcomes);
+  if (epoch > 0) headers.push('Quorate-Epoch', String(epoch));
+  sendBytes(ctx, 200, headers, format.write(outcomes, ctx.headers));
+}
+
+/**
+ * Only parsing shows whether a short body has few keys. One that has more waits again, as bulk work, and is parsed
+ * again then: its items would take far more memory meanwhile than its bytes do.
+ */
+async function parseInTurn(runner: BatchRunner, format: Format, body: Buffer): Promise<readonly unknown[]> {
+  const { http, ctx, bucket, parameters } = runner;
+  const parse = () => format.read(body, batchValuesMax(http.options.limits));
+  const small = smallBatchDemand(bucket, body.length);
+  if (small !== undefined) await takeTurn(http, ctx, small, parameters.timeoutMs);
+  let items = small && parse();
+  if (items !== undefined && items.length <= FEW_KEYS_MAX) {
+    runner.admittedKeys = FEW_KEYS_MAX;
+    return items;
+  }
+  const turn = takeTurn(http, ctx, batchDemand(bucket, body.length), parameters.timeoutMs);
+  if (turn !== undefined) items = undefined;
+  await turn;
+  return items ?? parse();
+}
+
+/** Waits for a disk that is behind, without a seat. Errors: `overloaded`. */
+async function waitForDisk(http: HttpContext, ctx: RequestContext, bytes: number, waitMsMax: number): Promise<void> {
+  const mayStart = http.writeThrottle.take(bytes, { waitMsMax });
+  if (mayStart === undefined) return;
+  ctx.grant?.release();
+  if (await mayStart) return;
+  const details = { outcome: 'not_applied', retryable: true, retryAfterS: 1 } as const;
+  throw new StoreError('overloaded', 'batches outpace the disk', details);
+}
+
+/** The latest epoch in which an item was served; 0 if none was. */
+function epochOf(outcomes: readonly ItemOutcome[]): number {
+  let latest = 0;
+  for (const outcome of outcomes) if (outcome.kind !== 'failed') latest = Math.max(latest, outcome.result.quorum.epoch);
+  return latest;
+}
+
+function jsonItems(body: Buffer, valuesMax: number): readonly unknown[] {
+  const batch = parseJson(body, 'body', valuesMax);
+  const items = itemsOf(batch);
+  if (!items.some(isMapUpdate)) return items;
+  const exact = itemsOf(withExactNumbers(batch, body.toString()));
+  return items.map((item, i) => withExactOperation(item, exact[i]));
+}
+
+function itemsOf(batch: unknown): readonly unknown[] {
+  if (typeof batch !== 'object' || batch === null || Array.isArray(batch))
+    throw new StoreError('bad-body', 'the body: expected {"items":[...]}');
+  const other = Object.keys(batch).find((name) => name !== 'items');
+  if (other !== undefined) throw new StoreError('bad-body', `${other}: a batch has only items`, { field: other });
+  const items = 'items' in batch ? batch.items : undefined;
+  if (Array.isArray(items) && items.length <= BATCH_ITEMS_MAX) return items;
+  throw new StoreError('bad-body', `items: expected a list of at most ${BATCH_ITEMS_MAX}`, { field: 'items' });
+}
+
+function runAll(
+  runner: BatchRunner,
+  items: readonly BatchItem[],
+  defaultMs: number,
+  valueBytesMax: number,
+): Promise<readonly ItemOutcome[]> {
+  if (items.length === 0) return Promise.resolve([]);
+  const outcomes: ItemOutcome[] = new Array(items.length);
+  let left = items.length;
+  let valueBytes = 0;
+  /** If the values do not fit into the response, only their item fails: others may be applied writes. */
+  const fitted = (outcome: ItemOutcome): ItemOutcome => {
+    const bytes = valueBytesOf(outcome);
+    if (bytes === 0) return outcome;
+    try {
+      if (valueBytes > 0 && valueBytes + bytes > valueBytesMax) {
+        throw new StoreError('overloaded', `the values of one response exceed ${valueBytesMax} bytes: request fewer`);
+      }
+      runner.http.budget.take(runner.ctx, bytes);
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      return withoutValues(outcome, error);
+    }
+    valueBytes += bytes;
+    return outcome;
+  };
+  return new Promise((resolve) => {
+    for (const [index, item] of items.entries()) {
+      runner.run(item, defaultMs, (outcome) => {
+        outcomes[index] = fitted(outcome);
+        if (--left === 0) resolve(outcomes);
+      });
+    }
+  });
+}

@@ -1,0 +1,287 @@
+import { PATCH_STEP_BYTES } from '../../../core/patches/patch.ts';
+import { withExactNumbers } from '../../../core/text/exact-json.ts';
+import { LineSplitter } from '../../../core/text/line-splitter.ts';
+import { StoreError } from '../../../platform/contracts/errors.ts';
+import { BATCH_BYTES_MAX, BATCH_ITEMS_MAX, batchBytesMax, batchValuesMax } from '../http-limits.ts';
+import { ClientGone, parseJson } from '../request/request-body.ts';
+import { defaultTimeoutMs } from '../request/request-turn.ts';
+import { LINES_TYPE } from '../response/representations.ts';
+import { sendHead } from '../response/response.ts';
+import { drained } from '../response/response-stream.ts';
+import {
+  type BatchItem,
+  type ItemLimits,
+  isMapUpdate,
+  itemLimits,
+  lineError,
+  readItem,
+  withExactOperation,
+} from './batch-items.ts';
+import { type BatchRunner, type ItemOutcome, lineOf, redacted, valueBytesOf, withoutValues } from './batch-runner.ts';
+
+/**
+ * A streamed batch of any length, as newline-delimited JSON. Each line gets a response line, in order.
+ *
+ * 1. Backpressure: reading pauses while many lines are pending, the client does not read the responses, or the disk is
+ *    overloaded ({@link WriteThrottle}). After large patches, it waits for the tick budget.
+ * 2. An invalid line gets an error, and the next one is served.
+ * 3. If the client stalls, its token is revoked or memory runs out, a last line has the error. A node that is about to
+ *    stop just ends the stream. Either way, lines without a response were not begun.
+ */
+export function streamLines(runner: BatchRunner): Promise<void> {
+  return new Promise((resolve, reject) => new LineStream(runner, resolve, reject).start());
+}
+
+/** Maximum size of one write. For a slow client, more would only copy data that is buffered already. */
+const FLUSH_CHARS = 256 * 1024;
+
+interface Slot {
+  /** Undefined until the line's operation has completed. */
+  outcome: ItemOutcome | undefined;
+  /** The memory that the line, and then its response, takes. */
+  bytes: number;
+}
+
+class LineStream {
+  private readonly splitter: LineSplitter;
+  private readonly itemLimits: ItemLimits;
+  private readonly valuesMax: number;
+  /** The lines without a response, in order. */
+  private slots: Slot[] = [];
+  private slotBytes = 0;
+  /** Without operations in progress, the stream waits only for its client. */
+  private running = 0;
+  /** The length of the lines that were read last and contain a change. */
+  private writtenBytes = 0;
+  /** Whether the lines that were read last wait for the disk to catch up, so that no more may be read. */
+  private isThrottled = false;
+  /** The length of the patches that were parsed since reading last waited for the tick budget. */
+  private patchBytes = 0;
+  private awaitsStep = false;
+  /** The request's body. It ends first: the lines that were read still get their responses. */
+  private input: 'reading' | 'paused' | 'ended' = 'reading';
+  /** The response. `blocked`: the client has yet to read what was written, and a flush follows when it has. */
+  private output: 'idle' | 'flush-due' | 'blocked' | 'ended' = 'idle';
+
+  constructor(
+    private readonly runner: BatchRunner,
+    private readonly resolve: () => void,
+    private readonly reject: (error: unknown) => void,
+  ) {
+    const { http, bucket } = runner;
+    const { limits } = http.options;
+    this.itemLimits = itemLimits(http, bucket);
+    this.valuesMax = batchValuesMax(limits);
+    this.splitter = new LineSplitter(batchBytesMax(limits), (line) => this.begin(line));
+  }
+
+  start(): void {
+    const { http, ctx } = this.runner;
+    const { incoming, outgoing } = ctx;
+    ctx.sendContinue();
+    // A node that stops can end the stream only by closing its connection.
+    outgoing.shouldKeepAlive = false;
+    // The last header makes nginx forward each line immediately.
+    const headers = ['Content-Type', LINES_TYPE, 'X-Accel-Buffering', 'no'];
+    sendHead(ctx, 200, [...http.newHeaders(), ...headers]);
+    ctx.failBody = this.failInput;
+    ctx.abortStream = (reason) => (reason.code === 'not-ready' ? this.endReading() : this.fail(reason));
+    ctx.onDisconnect = this.onDisconnect;
+    if (ctx.socket.destroyed) return this.onDisconnect();
+    this.countRunning(0);
+    incoming.on('readable', this.readAvailable);
+    this.readAvailable();
+  }
+
+  /** Takes what has arrived, unless reading pauses, and then the end or the failure of the input. */
+  private readonly readAvailable = (): void => {
+    const { incoming, bodyFailure } = this.runner.ctx;
+    while (this.input === 'reading') {
+      const chunk: Buffer | null = incoming.read();
+      if (chunk !== null) this.read(chunk);
+      else if (bodyFailure !== undefined) this.fail(bodyFailure);
+      else if (!incoming.complete) return;
+      else {
+        this.splitter.end();
+        this.endReading();
+      }
+    }
+  };
+
+  private readonly failInput = (error: StoreError): void => {
+    // Lines that have arrived before the failure are served.
+    this.readAvailable();
+    this.fail(error);
+  };
+
+  private read(chunk: Buffer): void {
+    const { http, ctx } = this.runner;
+    if (http.draining) return this.endReading();
+    ctx.noteArrival();
+    try {
+      http.recheckPermission(ctx);
+      http.budget.take(ctx, chunk.length);
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      return this.fail(error);
+    }
+    this.splitter.push(chunk);
+    this.throttleWrites();
+    this.yieldAfterPatches();
+    this.applyBackpressure();
+  }
+
+  private throttleWrites(): void {
+    if (this.writtenBytes === 0) return;
+    const isAbandoned = (): boolean => this.input === 'ended';
+    const delay = this.runner.http.writeThrottle.take(this.writtenBytes, { isAbandoned });
+    this.writtenBytes = 0;
+    const { incoming } = this.runner.ctx;
+    this.isThrottled = delay !== undefined && (!incoming.complete || incoming.readableLength > 0);
+    void delay?.then(() => {
+      this.isThrottled = false;
+      this.applyBackpressure();
+    });
+  }
+
+  /** Each patch is a document of its own, which takes far longer to parse than its line. */
+  private yieldAfterPatches(): void {
+    if (this.patchBytes < PATCH_STEP_BYTES) return;
+    this.patchBytes = 0;
+    this.awaitsStep = true;
+    void this.runner.http.tickBudget.firstStep().then(() => {
+      this.awaitsStep = false;
+      this.applyBackpressure();
+    });
+  }
+
+  private fail(error: StoreError): void {
+    if (this.input === 'ended') return;
+    this.add(0).outcome = { kind: 'failed', error };
+    this.endReading();
+  }
+
+  private readonly onDisconnect = (): void => {
+    if (this.input !== 'ended') this.end(new ClientGone());
+  };
+
+  private endReading(): void {
+    const { ctx } = this.runner;
+    if (this.input === 'ended') return;
+    this.input = 'ended';
+    ctx.failBody = undefined;
+    ctx.incoming.off('readable', this.readAvailable).resume();
+    this.flushSoon();
+  }
+
+  private begin(line: Buffer | undefined): void {
+    const bytes = line?.length ?? 0;
+    const slot = this.add(bytes);
+    this.countRunning(1);
+    const done = (outcome: ItemOutcome): void => {
+      this.countRunning(-1);
+      slot.outcome = this.chargeBudget(slot, outcome);
+      if (slot === this.slots[0]) this.flushSoon();
+    };
+    let item: BatchItem;
+    try {
+      if (line === undefined) throw new StoreError('value-too-large', 'the line is too long');
+      const sent = parseJson(line, 'line', this.valuesMax);
+      const exact = isMapUpdate(sent) ? withExactOperation(sent, withExactNumbers(sent, line.toString())) : sent;
+      item = readItem(exact, this.itemLimits);
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      return done({ kind: 'failed', error: lineError(error) });
+    }
+    if (item.change !== undefined) this.writtenBytes += bytes;
+    if (item.change?.kind === 'patch') this.patchBytes += item.change.text.length;
+    this.runner.run(item, defaultTimeoutMs(this.runner.http, bytes), done);
+  }
+
+  private countRunning(added: number): void {
+    const { http, ctx } = this.runner;
+    this.running += added;
+    if (this.output !== 'ended') http.setAwaitsClient(ctx, this.running === 0);
+  }
+
+  private add(bytes: number): Slot {
+    const slot = { outcome: undefined, bytes };
+    this.slots.push(slot);
+    this.slotBytes += bytes;
+    return slot;
+  }
+
+  /** Counts the values that were read against the memory limit until they are sent. */
+  private chargeBudget(slot: Slot, outcome: ItemOutcome): ItemOutcome {
+    const { http, ctx } = this.runner;
+    const bytes = valueBytesOf(outcome);
+    if (bytes === 0 || this.output === 'ended') return outcome;
+    try {
+      http.budget.take(ctx, bytes);
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      return withoutValues(outcome, error);
+    }
+    slot.bytes += bytes;
+    this.slotBytes += bytes;
+    return outcome;
+  }
+
+  /** Flushes once for all operations that complete in this event-loop tick. */
+  private flushSoon(): void {
+    if (this.output !== 'idle') return;
+    this.output = 'flush-due';
+    setImmediate(() => this.flush());
+  }
+
+  private flush(): void {
+    const { http, ctx } = this.runner;
+    const { outgoing, socket } = ctx;
+    if (this.output === 'ended') return;
+    this.output = 'idle';
+    if (socket.destroyed) return this.end(new ClientGone());
+    const rejection = http.guard?.rejection(ctx);
+    let text = '';
+    let responded = 0;
+    for (const { outcome, bytes } of this.slots) {
+      if (outcome === undefined || text.length > FLUSH_CHARS) break;
+      text += lineOf(rejection === undefined ? outcome : redacted(outcome, rejection));
+      this.slotBytes -= bytes;
+      responded++;
+    }
+    this.slots = this.slots.slice(responded);
+    const isTaken = text === '' || outgoing.write(text);
+    http.budget.hold(ctx, this.slotBytes + this.splitter.bufferedBytes + (isTaken ? 0 : text.length));
+    if (!isTaken) {
+      this.output = 'blocked';
+      void drained(socket, http.options.clock).then(() => this.flush());
+    } else if (this.slots[0]?.outcome !== undefined) this.flushSoon();
+    else if (this.input === 'ended' && this.slots.length === 0) {
+      outgoing.end();
+      this.end();
+    }
+    this.applyBackpressure();
+  }
+
+  /** Pauses or resumes reading. While it is paused, the client's connection may be idle. */
+  private applyBackpressure(): void {
+    if (this.input === 'ended') return;
+    const { ctx } = this.runner;
+    const isFull = this.slots.length >= BATCH_ITEMS_MAX || this.slotBytes > BATCH_BYTES_MAX;
+    const input = this.output === 'blocked' || this.isThrottled || this.awaitsStep || isFull ? 'paused' : 'reading';
+    if (input === this.input) return;
+    this.input = input;
+    ctx.failBody = input === 'paused' ? undefined : this.failInput;
+    this.readAvailable();
+  }
+
+  private end(error?: ClientGone): void {
+    this.input = 'ended';
+    this.output = 'ended';
+    this.runner.ctx.failBody = undefined;
+    this.runner.ctx.abortStream = undefined;
+    this.runner.ctx.onDisconnect = undefined;
+    if (error === undefined) this.resolve();
+    else this.reject(error);
+  }
+}

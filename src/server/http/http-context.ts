@@ -1,0 +1,115 @@
+import type { BackupStream } from '../../features/backups/backup-source.ts';
+import { TickQueue } from '../../platform/scheduling/tick-queue.ts';
+import type { Bearer } from '../serving/guard.ts';
+import type { WritePiece } from '../serving/piece-write.ts';
+import { Service, type ServiceOptions } from '../serving/service.ts';
+import type { SupervisedProcess } from '../serving/supervised-process.ts';
+import { WriteThrottle } from './batch/write-throttle.ts';
+import { type OriginOptions, OriginPolicy } from './browser/origin-policy.ts';
+import type { UiFiles } from './browser/ui-files.ts';
+import type { HttpLimits } from './http-limits.ts';
+import { HttpMetrics } from './http-metrics.ts';
+import type { RequestContext } from './request/request-context.ts';
+import { creationTag } from './response/representations.ts';
+import type { FlatHeaders } from './response/response.ts';
+
+export interface HttpOptions extends ServiceOptions, OriginOptions {
+  readonly limits: HttpLimits;
+  /** Begins a backup of the node's store. Errors: not-ready, overloaded. Default: there is no store. */
+  readonly backup?: () => BackupStream;
+  /** Default: collections cannot be written in pieces. */
+  readonly writePiece?: WritePiece;
+  /** As `Store.writeRate`. Default: batches are never throttled. */
+  readonly writeRate?: () => number;
+  /** Default: the node does not share its machine's address. */
+  readonly machine?: Pick<SupervisedProcess, 'isSharedPort' | 'isReady' | 'hasQuorum' | 'processes' | 'allMetrics'>;
+  /** Default: the node has no web UI. */
+  readonly page?: UiFiles;
+}
+
+/** The state that all requests of a node's HTTP server share. */
+export class HttpContext extends Service<HttpOptions> {
+  readonly afterReads = new TickQueue();
+  readonly writeThrottle: WriteThrottle;
+  readonly metrics: HttpMetrics;
+  readonly originPolicy: OriginPolicy;
+  draining = false;
+  readonly feeds = new Set<RequestContext>();
+  private hasBeenReady = false;
+  private creationTag: string | undefined;
+
+  constructor(options: HttpOptions) {
+    super(options);
+    this.originPolicy = new OriginPolicy(options);
+    this.writeThrottle = new WriteThrottle(options.clock, options.writeRate);
+    this.metrics = new HttpMetrics(options.metrics, () => ({
+      inFlight: this.inFlight,
+      limit: this.admission.limit,
+      bodyBytes: this.budget.heldBytes,
+      withoutToken: this.guard?.withoutToken ?? 0,
+      rejected: { requests: this.rejectedRequests, late: this.admission.rejected, bodies: this.budget.rejected },
+    }));
+  }
+
+  evict(connection: { disconnect(): void }): void {
+    connection.disconnect();
+    const { limits, logger } = this.options;
+    if (this.metrics.clientsCutOff++ > 0) return;
+    logger.warn(
+      { bodyBytes: limits.bodyBytes },
+      'disconnecting clients that do not read their responses, because limits.bodyBytes is full; quorate_http_clients_cut_off_total counts them from now on',
+    );
+  }
+
+  newHeaders(): FlatHeaders {
+    const headers = [
+      'Quorate-Node',
+      this.options.node,
+      'Cache-Control',
+      'no-cache',
+      'X-Content-Type-Options',
+      'nosniff',
+    ];
+    // Otherwise a stored page could act with the credentials that the browser has saved.
+    if (this.isSecured) headers.push('Content-Security-Policy', 'sandbox');
+    // Needed even if the request has no `Origin`: a cache must not give that response to a page.
+    if (this.originPolicy.origins.size > 0) headers.push('Vary', 'Origin');
+    return headers;
+  }
+
+  /** Rechecks the token before sending delayed data. Errors: `unauthorized`, `forbidden`. */
+  recheckPermission(bearer: Bearer): void {
+    const rejection = this.guard?.rejection(bearer);
+    if (rejection !== undefined) throw rejection;
+  }
+
+  get isSecured(): boolean {
+    return this.guard?.isSecured === true;
+  }
+
+  /** Identifies this creation of the cluster in ETags. Valid once the store has served a request. */
+  get creation(): string {
+    this.creationTag ??= creationTag(this.api.clusterId());
+    return this.creationTag;
+  }
+
+  /** Why the node is not ready yet. Undefined once it has been ready: later problems show in each response. */
+  startupProblem(): string | undefined {
+    if (this.hasBeenReady) return undefined;
+    const missing = this.api.notReady();
+    this.hasBeenReady = missing === undefined;
+    return missing;
+  }
+
+  /** Why load balancers should send no requests here, if there is a reason. `quorum`: as at `/readyz`. */
+  notReadyReason({ quorum = false } = {}): string | undefined {
+    if (this.draining || this.api.isDraining) return 'the node is draining';
+    return quorum ? this.api.notServing() : this.startupProblem();
+  }
+
+  /** The machine, if the request was sent to its shared address: then it concerns all processes there. */
+  addressedMachine({ socket }: RequestContext): HttpOptions['machine'] {
+    const { machine } = this.options;
+    return machine?.isSharedPort(socket) ? machine : undefined;
+  }
+}

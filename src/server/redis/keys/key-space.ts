@@ -1,0 +1,215 @@
+import { hasPartitionKeys } from '../../../core/bucket-name.ts';
+import { DELETE } from '../../../core/key-change.ts';
+import { isAscii } from '../../../features/collections/types/json-form.ts';
+import { typeOf } from '../../../features/collections/types/stored-value.ts';
+import { StoreError } from '../../../platform/contracts/errors.ts';
+import type { ListedEntry, ListKeysRequest } from '../../../replication/coordinator/api.ts';
+import { countDemand, itemsDemand, listingDemand } from '../../serving/admission/demand.ts';
+import { numberIn, Options } from '../commands/arguments.ts';
+import { CommandError, NOT_AN_INTEGER, SYNTAX } from '../commands/command-error.ts';
+import { type Glob, glob } from '../commands/glob.ts';
+import { type InfoSource, info } from '../discovery/server-info.ts';
+import { partlyApplied, wrongBucket } from '../protocol/errors.ts';
+import { OK, type Reply } from '../protocol/reply.ts';
+import type { Buckets } from './buckets.ts';
+import { nameOf } from './key-names.ts';
+
+/** What the commands on a whole database need, such as `SCAN` and `FLUSHDB`. */
+export interface KeySpace extends InfoSource {
+  readonly buckets: Buckets;
+  readonly bucket: string;
+  /** The buckets that the command affects, by database. */
+  readonly used: ReadonlyMap<number, string>;
+}
+
+export type SpaceCommand = (space: KeySpace, args: readonly string[]) => Promise<Reply>;
+
+const PAGE_KEYS = 1000;
+const DELETES_AT_ONCE = 100;
+const LISTINGS_AT_ONCE = 16;
+const NAMES_BYTES_MAX = 16 * 1024 * 1024;
+const PARTITION_TOO_LARGE = 'ERR a partition has too many keys for one reply: narrow MATCH, or list them over HTTP';
+const COUNT = 10;
+/** Fraction of the request timeout after which `SCAN` returns early. */
+const SCAN_SHARE = 0.25;
+
+/**
+ * A stateless scan: the cursor is the next partition's number, so any node can continue, and no key is skipped. A reply
+ * has whole partitions: `COUNT` says how many keys are enough. A database with few keys fits into one reply.
+ */
+export async function scan(space: KeySpace, [cursor = '', ...args]: readonly string[]): Promise<Reply> {
+  const { clock, limits } = space.service.options;
+  const { pattern, count, type } = scanOptions(args);
+  const { partitions } = space.service.api.cluster();
+  let partition = /^\d{1,19}$/.test(cursor) ? Number(cursor) : Number.NaN;
+  if (Number.isNaN(partition)) throw new CommandError('ERR invalid cursor');
+  if (partition >= partitions) return ['0', []];
+  const endMs = clock.monotonicMs() + SCAN_SHARE * limits.requestTimeoutMs;
+  if (partition === 0) {
+    const first = await page(space, { pattern, type });
+    if (first.cursor === undefined) return ['0', matching(first.entries, pattern, type)];
+  }
+  // Without partition keys, a partition has only its share of the keys.
+  let leftBytes = hasPartitionKeys(space.bucket) ? NAMES_BYTES_MAX : Number.POSITIVE_INFINITY;
+  const found: string[] = [];
+  do {
+    const before = found.length;
+    for await (const entries of pages(space, { pattern, type, partition }))
+      for (const name of matching(entries, pattern, type)) {
+        leftBytes -= name.length;
+        if (leftBytes < 0 && before > 0) return [String(partition), found.slice(0, before)];
+        if (leftBytes < 0) throw new CommandError(PARTITION_TOO_LARGE);
+        found.push(name);
+      }
+    partition++;
+  } while (partition < partitions && found.length < count && clock.monotonicMs() < endMs);
+  return [partition === partitions ? '0' : String(partition), found];
+}
+
+function scanOptions(args: readonly string[]) {
+  const options = new Options(args);
+  let [pattern, count, type]: [Glob, number, string | undefined] = [glob('*'), COUNT, undefined];
+  for (let option = options.next(); option !== undefined; option = options.next()) {
+    if (option === 'MATCH') pattern = glob(options.value());
+    else if (option === 'COUNT') count = numberIn(options.value());
+    else if (option === 'TYPE') type = options.value().toLowerCase();
+    else throw new CommandError(SYNTAX);
+  }
+  if (count < 1) throw new CommandError(NOT_AN_INTEGER);
+  return { pattern, count, type };
+}
+
+interface Wanted {
+  readonly pattern: Glob;
+  /** Set if content types are needed as well, to filter by type. */
+  readonly type?: string | undefined;
+  readonly partition?: number;
+  readonly cursor?: string | undefined;
+}
+
+/** Lists one page of keys. Errors: `quorum-impossible` if keys may be missing. */
+async function page({ service, buckets, bucket }: KeySpace, { pattern, type, partition, cursor }: Wanted) {
+  // The store takes a prefix as text, and one that is not ASCII may end within a UTF-8 character.
+  const prefix = isAscii(pattern.prefix) ? pattern.prefix : undefined;
+  const timeoutMs = service.options.limits.requestTimeoutMs;
+  await buckets.whenReadable(bucket);
+  const isEventual = !buckets.isLinearizable(bucket);
+  const request: ListKeysRequest = {
+    bucket,
+    prefix,
+    partition,
+    cursor,
+    timeoutMs,
+    limit: PAGE_KEYS,
+    values: type === undefined ? false : 'heads',
+  };
+  const found = await service.admission.run(listingDemand(request, service.api.keys), () =>
+    service.api.keys.list(request),
+  );
+  if (!found.isComplete)
+    throw new StoreError('quorum-impossible', 'too few owners of some keys can be reached: some keys may be missing');
+  if (isEventual && found.entries.length > 0) throw wrongBucket(bucket, 'it is used over HTTP already');
+  return found;
+}
+
+async function* pages(space: KeySpace, wanted: Wanted): AsyncGenerator<readonly ListedEntry[]> {
+  let cursor: string | undefined;
+  do {
+    const found = await page(space, { ...wanted, cursor });
+    yield found.entries;
+    cursor = found.cursor;
+  } while (cursor !== undefined);
+}
+
+function matching(entries: readonly ListedEntry[], pattern: Glob, type?: string): string[] {
+  const isOfType = ({ found }: ListedEntry): boolean =>
+    type === undefined || found?.siblings.some(({ contentType }) => typeOf(contentType) === type) === true;
+  return entries
+    .filter(isOfType)
+    .map(({ key }) => nameOf(key))
+    .filter((name) => pattern.matches(name));
+}
+
+/** Takes the owners' counts where they are exact, and lists the other partitions. */
+export async function countKeys(space: KeySpace): Promise<number> {
+  const { service, buckets, bucket } = space;
+  const { api, options } = service;
+  await buckets.whenReadable(bucket);
+  const { keys, uncounted } = await service.admission.run(countDemand(bucket), () =>
+    api.keys.countKeys(bucket, options.limits.requestTimeoutMs),
+  );
+  // Keys in a bucket that is not linearizable are an error, which the listing reports.
+  const isUsable = keys === 0 || buckets.isLinearizable(bucket);
+  if (!isUsable || uncounted.length > api.cluster().partitions / 2) return countListed(space, {});
+  let count = keys;
+  for (let at = 0; at < uncounted.length; at += LISTINGS_AT_ONCE) {
+    const some = uncounted.slice(at, at + LISTINGS_AT_ONCE);
+    for (const listed of await Promise.all(some.map((partition) => countListed(space, { partition })))) count += listed;
+  }
+  return count;
+}
+
+async function countListed(space: KeySpace, where: Pick<Wanted, 'partition'>): Promise<number> {
+  let count = 0;
+  for await (const entries of pages(space, { pattern: glob('*'), ...where })) count += entries.length;
+  return count;
+}
+
+export async function infoWithKeys(space: KeySpace, requested: readonly string[]): Promise<Reply> {
+  const counts = new Map<number, number>();
+  for (const [database, bucket] of space.used) {
+    const count = await countKeys({ ...space, bucket });
+    if (count > 0) counts.set(database, count);
+  }
+  return info(space, requested, counts);
+}
+
+export async function keys(space: KeySpace, [text = '']: readonly string[]): Promise<Reply> {
+  const pattern = glob(text);
+  const names: string[] = [];
+  let bytes = 0;
+  for await (const entries of pages(space, { pattern }))
+    for (const name of matching(entries, pattern)) {
+      bytes += name.length;
+      if (bytes > NAMES_BYTES_MAX) throw new CommandError('ERR too many keys for one reply: use SCAN');
+      names.push(name);
+    }
+  return names;
+}
+
+export async function randomKey(space: KeySpace): Promise<Reply> {
+  const { random } = space.service.options;
+  const { partitions } = space.service.api.cluster();
+  const first = Math.floor(random.next() * partitions);
+  for (const partition of [first, undefined]) {
+    const { entries } = await page(space, { pattern: glob('*'), ...(partition === undefined ? {} : { partition }) });
+    const entry = entries[Math.floor(random.next() * entries.length)];
+    if (entry !== undefined) return nameOf(entry.key);
+  }
+  return null;
+}
+
+/** Deletes the keys one by one. Concurrent writes may survive. */
+export async function flush(space: KeySpace): Promise<Reply> {
+  const { api, options, admission } = space.service;
+  const timeoutMs = options.limits.requestTimeoutMs;
+  const common = { timeoutMs, change: DELETE, context: undefined, returnValue: false };
+  let hasBegun = false;
+  try {
+    for (const bucket of space.used.values())
+      for await (const entries of pages({ ...space, bucket }, { pattern: glob('*') })) {
+        for (let at = 0; at < entries.length; at += DELETES_AT_ONCE) {
+          const some = entries.slice(at, at + DELETES_AT_ONCE);
+          const requests = some.map(({ key }) => ({ bucket, key, ...common }));
+          hasBegun = true;
+          await admission.run(itemsDemand(bucket, requests.length, Number.POSITIVE_INFINITY), () =>
+            Promise.all(api.keys.writeAll(requests)),
+          );
+        }
+      }
+  } catch (error) {
+    if (hasBegun && error instanceof StoreError) return partlyApplied(error.message);
+    throw error;
+  }
+  return OK;
+}

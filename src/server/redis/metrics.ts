@@ -1,0 +1,70 @@
+import type { Registry } from 'prom-client';
+import { liveCounter, liveGauge } from '../../platform/system/live-metrics.ts';
+
+interface PubSubCounts {
+  readonly subscriptions: { readonly count: number; readonly delivered: number };
+  readonly dropped: number;
+}
+
+export class RedisMetrics {
+  /** Connections closed because of input that is not a command. */
+  malformed = 0;
+  /** Connections closed because the client did not read its replies, or held too much memory. */
+  cutOff = 0;
+  private readonly commands = new Map<string, number>();
+  private readonly errors = new Map<string, number>();
+
+  constructor(registry: Registry, connections: () => number, relay: PubSubCounts) {
+    const { subscriptions } = relay;
+    liveGauge(
+      registry,
+      'quorate_redis_subscriptions',
+      'Channels and patterns that the clients of this node have subscribed to, counted for each client.',
+      () => subscriptions.count,
+    );
+    liveCounter(
+      registry,
+      'quorate_redis_messages_total',
+      'Pub/sub messages, by outcome: delivered to a subscriber of this node, or dropped on their way to a node that was unreachable or too slow.',
+      ['outcome'],
+      () => [
+        [{ outcome: 'delivered' }, subscriptions.delivered],
+        [{ outcome: 'dropped' }, relay.dropped],
+      ],
+    );
+    liveGauge(registry, 'quorate_redis_connections', 'Open connections of Redis clients.', connections);
+    liveCounter(
+      registry,
+      'quorate_redis_commands_total',
+      'Commands of Redis clients by name. Those that are not known are called other.',
+      ['command'],
+      () => Array.from(this.commands, ([command, count]) => [{ command }, count]),
+    );
+    liveCounter(
+      registry,
+      'quorate_redis_errors_total',
+      'Errors that Redis clients got, by their first word.',
+      ['word'],
+      () => Array.from(this.errors, ([word, count]) => [{ word }, count]),
+    );
+    liveCounter(
+      registry,
+      'quorate_redis_clients_cut_off_total',
+      'Redis clients disconnected, by reason: protocol for malformed commands, unread for replies or messages that they did not read.',
+      ['reason'],
+      () => [
+        [{ reason: 'protocol' }, this.malformed],
+        [{ reason: 'unread' }, this.cutOff],
+      ],
+    );
+  }
+
+  count(command: string): void {
+    this.commands.set(command, (this.commands.get(command) ?? 0) + 1);
+  }
+
+  failed(text: string): void {
+    const word = /^[A-Z]+/.exec(text)?.[0] ?? 'ERR';
+    this.errors.set(word, (this.errors.get(word) ?? 0) + 1);
+  }
+}
