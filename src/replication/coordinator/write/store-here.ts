@@ -44,7 +44,8 @@ export type StoreReply = Extract<WriteReply, { kind: 'stored' | 'summary' }>;
 
 /**
  * An LWW tombstone is dropped once no older write can arrive, so none may be stored this long after its timestamp.
- * `replication/repair/anti-entropy/causal-stability.ts` relies on that: it waits for this time, plus the skew of two clocks.
+ * `replication/repair/anti-entropy/causal-stability.ts` relies on that: it waits for this time, plus the skew of
+ * two clocks.
  */
 const LWW_AGE_MS_MAX = 1000;
 

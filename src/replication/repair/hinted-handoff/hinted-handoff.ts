@@ -1,7 +1,8 @@
 /**
  * Hinted handoff (Dynamo 4.6). While an owner is unreachable, other nodes keep its writes as *hints*, so that writes
- * still reach their quorum. `src/replication/coordinator/write/replication-machine.ts` decides on hints, and `src/replication/replica/hints/`
- * stores them. Here each node sends them to the owner once it is back, as ordinary writes, and then removes them.
+ * still reach their quorum. `src/replication/coordinator/write/replication-machine.ts` decides on hints, and
+ * `src/replication/replica/hints/` stores them. Here each node sends them to the owner once it is back, as ordinary
+ * writes, and then removes them.
  */
 
 import { jitteredBackoffMs } from '../../../core/backoff.ts';

@@ -1,8 +1,8 @@
 /**
  * Read repair (Dynamo 5). A read merges the replies of several owners, and so learns which of them are stale. That half
- * is in `src/replication/coordinator/read/`. This is the other: it sends them the merged result as an ordinary replicated write.
- * Usually that happens after the response. A *write-back* happens before it, if a later quorum read could otherwise
- * return an older value.
+ * is in `src/replication/coordinator/read/`. This is the other: it sends them the merged result as an ordinary
+ * replicated write. Usually that happens after the response. A *write-back* happens before it, if a later quorum read
+ * could otherwise return an older value.
  */
 
 import type { NodeId } from '../../../core/ids.ts';
