@@ -16,7 +16,7 @@ import {
   undocumented,
   wrongDefaults,
 } from './tidy/document-rules.ts';
-import { layerFindings, purityFindings } from './tidy/import-rules.ts';
+import { layerFindings, PATH_PATTERNS, purityFindings } from './tidy/import-rules.ts';
 import {
   documents,
   isProjectFile,
@@ -61,6 +61,23 @@ describe('this repository', () => {
     expect(purityFindings(sources)).toEqual([]);
   });
 
+  it('has files for every path by which a rule selects them', () => {
+    expect(PATH_PATTERNS.filter((pattern) => !sources.some(({ path }) => pattern.test(path)))).toEqual([]);
+  });
+
+  it("has every folder and file that Biome's overrides name", () => {
+    const { overrides } = JSON.parse(projectFile('biome.json').text) as { overrides: { includes: string[] }[] };
+    const named = overrides
+      .flatMap(({ includes }) => includes)
+      .map((glob) => glob.replace(/^!|\*.*/g, ''))
+      .flatMap((path) => {
+        const [braces = '', names = ''] = /\{(.*)\}/.exec(path) ?? [];
+        return names.split(',').map((name) => path.replace(braces, name));
+      });
+    expect(named).toContain('src/replication/');
+    expect(named.filter((path) => !isProjectFile(path))).toEqual([]);
+  });
+
   it('knows nothing of the machine it was written on', () => {
     const settings = ['cluster.yaml', 'package.json', 'package-lock.json'].map(projectFile);
     expect(machineFindings([...all, ...documents(), ...settings])).toEqual([]);
@@ -68,6 +85,12 @@ describe('this repository', () => {
 
   it('links only to what is there', () => {
     expect(brokenLinks(documents(), isProjectFile)).toEqual([]);
+  });
+
+  it('has every page in the index of the manual', () => {
+    const { text } = projectFile('docs/README.md');
+    const pages = documents().map(({ path }) => posix.relative('docs', path));
+    expect(pages.filter((page) => !text.includes(`](${page})`))).toEqual(['README.md']);
   });
 
   it('names only places in the code that are there', () => {
@@ -100,6 +123,7 @@ describe('this repository', () => {
     const own = sources
       .filter(({ path }) => path.startsWith('src/server/http/'))
       .flatMap(({ text }) => headersIn(text));
+    expect(own).toContain('Quorate-Quorum');
     const bothPages = file(http.path, http.text + projectFile('docs/http-operators.md').text);
     expect(undocumented(bothPages, 'header', [...new Set(own)])).toEqual([]);
   });

@@ -49,10 +49,28 @@ const IMPORT = /^(?:import|export)\b(?:[^'";=]*\bfrom)? '([^']+)'|\bimport\(\s*'
 const TYPE_IMPORT = /^import type [^;]*;/gm;
 const COMMENT = /^\s*(?:\/\*|\*|\/\/).*/gm;
 const ASYNCHRONY = /\b(?:Promise|async|await)\b/g;
-const PURE_FOLDER = /^src\/(?:core|features\/linearizable\/paxos|features\/collections\/(?:tree|types))\//;
-const STATE_MACHINE = /^src\/(?:replication\/coordinator|features)\/.*-machine\.ts$/;
-const EFFECTFUL =
-  /^src\/(?:platform\/(?:contracts\/ports\.ts|scheduling\/|rpc\/)|replication\/(?:replica\/|coordinator\/driver\/driver\.ts))/;
+const PURE_FOLDER = [
+  /^src\/core\//,
+  /^src\/features\/linearizable\/paxos\//,
+  /^src\/features\/collections\/tree\//,
+  /^src\/features\/collections\/types\//,
+];
+const STATE_MACHINE = [/^src\/replication\/coordinator\/.*-machine\.ts$/, /^src\/features\/.*-machine\.ts$/];
+const EFFECTFUL = [
+  /^src\/platform\/contracts\/ports\.ts/,
+  /^src\/platform\/scheduling\//,
+  /^src\/platform\/rpc\//,
+  /^src\/replication\/replica\//,
+  /^src\/replication\/coordinator\/driver\/driver\.ts/,
+];
+
+/** The rules select files by these patterns. One that matches no file has silently stopped checking. */
+export const PATH_PATTERNS: readonly RegExp[] = [
+  ...PURE_FOLDER,
+  ...STATE_MACHINE,
+  ...EFFECTFUL,
+  ...SERVERS.map((part) => new RegExp(`^src/${part}/`)),
+];
 
 /** Imports that point up or sideways, even those of types. */
 export function layerFindings(files: readonly SourceFile[]): Finding[] {
@@ -69,13 +87,15 @@ export function layerFindings(files: readonly SourceFile[]): Finding[] {
 /** Pure rules and state machines never wait, and leave ports, peers and replicas to their callers. */
 export function purityFindings(files: readonly SourceFile[]): Finding[] {
   return files
-    .filter(({ path }) => PURE_FOLDER.test(path) || STATE_MACHINE.test(path))
+    .filter(({ path }) => matchesAny(PURE_FOLDER, path) || matchesAny(STATE_MACHINE, path))
     .flatMap(({ path, text }) => {
       const code = text.replace(COMMENT, '').replace(TYPE_IMPORT, '');
-      const effects = importsOf({ path, text: code }).filter((target) => EFFECTFUL.test(target));
+      const effects = importsOf({ path, text: code }).filter((target) => matchesAny(EFFECTFUL, target));
       return [...(code.match(ASYNCHRONY) ?? []), ...effects].map((use) => `${path}: must be pure, but uses ${use}`);
     });
 }
+
+const matchesAny = (patterns: readonly RegExp[], path: string): boolean => patterns.some((one) => one.test(path));
 
 function objection(part: string, target: string): string | undefined {
   if (/^test\/|\.test\.ts$/.test(target)) return 'it is not part of the product';
