@@ -1,5 +1,5 @@
 /**
- * Finds the peers that are slow compared with the others, so that requests turn to them last.
+ * Finds the peers that are slow compared with the others, so that requests turn to them last (rule no-single-wait).
  *
  * 1. A peer's *lateness* is its recent latency or, if that is more, how long it has been silent while calls to it are
  *    in flight. Calls that wait for a flush are compared apart from those that do not.

@@ -98,7 +98,8 @@ const SHARED_WRITER_BYTES = 1024 * 1024;
  *
  * 1. A call's `done` is called exactly once, never from within {@link Calls.call}, and at the latest 5 ms after its
  *    timeout.
- * 2. A reply counts only for its call, of this run of the process, and only if it comes from the peer that was called.
+ * 2. A reply counts only for its call, of this run of the process, and only if it comes from the peer that was called
+ *    (rule sync-within-one-run).
  * 3. When a peer is disconnected all calls to it fail immediately.
  * 4. A request with {@link Method.hasDeadline} that arrives after its deadline is dropped, however long this
  *    process was paused.

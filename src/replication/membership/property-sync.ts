@@ -146,7 +146,11 @@ export class PropertySync {
     }
   }
 
-  /** Undefined if a request may begin now. Otherwise resolves to whether it may, in the order of the calls. */
+  /**
+   * Undefined if a request may begin now. Otherwise resolves to whether it may, in the order of the calls. A node that
+   * is starting, hears no leader, or knows of a later epoch first fetches the properties from its peers (rule
+   * current-view-first).
+   */
   whenCurrent(): Promise<boolean> | undefined {
     if (this.isCurrent) return this.nextRound ?? this.round;
     if (this.epoch === 0) return undefined;

@@ -43,8 +43,8 @@ interface OpenPromise {
  * ballot was promised may be in flight for as long as a message can take.
  *
  * They are kept in memory, so that a promise needs no flush. None exceeds the HLC's reservation, which is on disk.
- * After a crash or a loss of data, a partition is *in doubt*: it acts as if it had promised that bound (rule
- * acceptor-recovery).
+ * After a crash or a loss of data, a partition is *in doubt*: it acts as if it had promised that bound (rules
+ * keep-promises and acceptor-recovery).
  */
 export class PromiseStore {
   private readonly open = new Map<string, OpenPromise>();
@@ -140,7 +140,8 @@ export class PromiseStore {
 
   /**
    * Call it before a tombstone is purged. A round that has the key's promise may have heard of an older version before
-   * the tombstone reached every owner, and would restore it if the later replies show nothing. So it is preempted.
+   * the tombstone reached every owner, and would restore it if the later replies show nothing. So it is preempted, and
+   * prepares again (rule floor-before-forgetting).
    */
   beforePurge(partition: Partition, key: ObjectKey, tombstone: Sibling): void {
     const floor = floorAfterDrop(tombstone);

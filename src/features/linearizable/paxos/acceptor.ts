@@ -79,7 +79,8 @@ export type VersionOrder = 'earlier' | 'same' | 'later';
 
 /**
  * The baseline is the proposer's own version. It is named in requests, so that acceptors omit theirs unless it is
- * later. Undefined: all send theirs.
+ * later. Undefined: all send theirs. The proposer interprets their replies ("earlier", "the same") relative to that
+ * version only.
  *
  * The baseline must be durable. Otherwise "earlier than yours" would pass for "nothing" during the local flush, and a
  * key that is only ever overwritten would seem missing (rule flushed-votes-only).

@@ -197,7 +197,8 @@ export function reproposedVersion(
 
 /**
  * The minimum lifetime of a tombstone (rule floor-before-forgetting): as long as a write may be retried, or a round may
- * still end. Clients retry writes with an `Idempotency-Key` for minutes. All other writes end with their request.
+ * still end. Clients retry writes with an `Idempotency-Key` for minutes. All other writes end with their request. A
+ * restarted round needs the tombstone to learn that its write was applied.
  */
 function tombstoneTtlMs(before: Sibling | undefined, nowMs: number, idempotencyKey = GENERATED_PREFIX): number {
   const { receipts, roundSize } = receiptLogOf(before);

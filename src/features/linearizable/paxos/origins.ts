@@ -39,8 +39,8 @@ export class Origins {
   ) {}
 
   /**
-   * A key without a version takes the acceptor's `floor`, which is past all tombstones that it has purged (rule
-   * floor-before-forgetting).
+   * A key without a version takes as its horizon the acceptor's `floor`, which is past all tombstones that it has
+   * purged (rule floor-before-forgetting).
    */
   static of(current: Sibling | undefined, floor: Timestamp): Origins {
     if (current === undefined) return new Origins(floor, NONE);

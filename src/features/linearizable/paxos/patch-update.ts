@@ -28,7 +28,10 @@ export interface PatchSettings extends UpdateSettings {
   readonly typeOf: (contentType: string) => string;
 }
 
-/** A patch that succeeds always writes, even the same value: without a receipt, a late attempt could undo a later write. */
+/**
+ * A patch that succeeds always writes, even the same value: without a receipt, a late attempt could undo a later write
+ * (rule atomic-updates).
+ */
 export class PatchUpdate implements Update {
   readonly kind = 'update';
   readonly input: Uint8Array;

@@ -8,8 +8,8 @@
  *
  * The requests of a round apply in order, each with its own result. Only the version after the last is proposed.
  *
- * Accepting a version also promises its proposer the next ballot. So a proposer skips phase 1 as long as its own
- * version is the latest (Multi-Paxos).
+ * Accepting a version also promises its proposer the next ballot (rule keep-promises). So a proposer skips phase 1 as
+ * long as its own version is the latest (Multi-Paxos).
  *
  * Rules, each with what goes wrong otherwise:
  * - The proposer is an owner, and part of every quorum. Otherwise a quorum could consist of owners that voted, lost

@@ -29,6 +29,9 @@ export interface PageDrafts extends Paging {
  *
  * 1. An update is computed once for each version that it is applied to.
  * 2. If a later ballot finds the update applied, it gets its original reply, not one for the current version.
+ *
+ * The receipt of an increment keeps its sum for hedges and retries. The proposer of a patch keeps the version that it
+ * has made, and a request whose hedge finds that version overwritten waits for this proposer.
  */
 export class Updates {
   private readonly latest = new Map<Update, { readonly base: object | undefined; readonly updated: Updated }>();

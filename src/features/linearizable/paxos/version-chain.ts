@@ -11,7 +11,8 @@ import { hasExpired, type PlainWrite, reproposedVersion, versionAfterWrite } fro
 import type { Origins } from './origins.ts';
 
 /**
- * The successive versions that the writes of one round make. Each has its own dot, and so its own `ETag`.
+ * The successive versions that the writes of one round make (rule ordered-round). Each has its own dot, and so its own
+ * `ETag`.
  *
  * Only the last is stored. It has the receipts of all writes of the round, and the inherited ones.
  */

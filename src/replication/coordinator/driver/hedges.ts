@@ -15,7 +15,8 @@ export type HedgePermit = 'free' | 'budgeted' | 'later';
 const ROUND_TRIPS = 2;
 
 /**
- * Decides for all requests of a node whether they may hedge, once their hedge delay has passed.
+ * Decides for all requests of a node whether they may hedge, once their hedge delay has passed. A hedge keeps a request
+ * from waiting for one particular node (rule no-single-wait).
  *
  * Hedges around a node that is slower than the others need no budget: they move load, and end when requests avoid it.
  */

@@ -55,9 +55,9 @@ const GAP_DELAYS_MAX = 3;
  * One eventual read. Most reads go from the first state to the last.
  *
  * 1. `querying`: asks as many nodes as must reply, and merges their replies.
- * 2. `closing-gaps`: the owners that have replied have missed many writes, so the context is long. Asks further owners,
- *    and goes on without them if they are slow (rule short-contexts). Why not drop dots instead: any of them may name a
- *    replaced value of this key, which another owner still has.
+ * 2. `closing-gaps`: the owners that have replied have missed many writes, so the context has more gaps than
+ *    {@link GAPS_MAX}. Asks further owners, and goes on without them if they are slow (rule short-contexts). Why not
+ *    drop dots instead: any of them may name a replaced value of this key, which another owner still has.
  * 3. `fetching`: a sibling is known only by its dot, since its node has left out a large value. Asks for its version.
  * 4. `writing-back`: too few owners have the result for the next read to find it (rule monotonic-reads). Sends it to
  *    them.

@@ -43,8 +43,9 @@ export function asSeenBy({ context }: WriteToStore, summary: KeySummary): KeySum
 }
 
 /**
- * A write with an `Idempotency-Key` and a context ranks just above what its client has read, and not by its timestamp.
- * A late retry gets a new timestamp, with which it would outrank the writes that have followed its first attempt.
+ * A write with an `Idempotency-Key` and a context ranks just above what its client has read, and not by its timestamp
+ * (rule idempotent-retries). A late retry gets a new timestamp, with which it would outrank the writes that have
+ * followed its first attempt.
  */
 export function rankOf(
   { change, idempotencyKey }: Pick<WriteRequest, 'change' | 'idempotencyKey'>,

@@ -165,7 +165,8 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
 
   /**
    * Racing puts that have read a minority become siblings, so a burst of them fills the key. Of those that have read a
-   * majority, only one stays. No copy of this write was stored, so it may take another context (rule hedge-same-write).
+   * majority, only one stays. So a put that has chosen a minority starts over with a majority if its key is full (rule
+   * read-before-write). No copy of this write was stored, so it may take another context (rule hedge-same-write).
    */
   private restartWithMajority(): WriteEffects {
     const { write } = this.task;

@@ -11,8 +11,8 @@ import type { RaftIds } from './raft-ids.ts';
 /** The shortest election timeout: 1.2 s, or 0.9 s in an idle group, where three ticks may pass at once. */
 export const ELECTION_TICKS = 12;
 /**
- * A member that has not replied to the leader for 7 s counts as dead. That is longer than a quick restart. A mistake
- * costs two log entries: the member stays a learner, and keeps its partitions.
+ * A member that has not replied to the leader for 7 s counts as dead (rule replace-dead-voters). That is longer than a
+ * quick restart. A mistake costs two log entries: the member stays a learner, and keeps its partitions.
  */
 const DEAD_TICKS = 70;
 

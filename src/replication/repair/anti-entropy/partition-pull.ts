@@ -155,6 +155,8 @@ export class PartitionPull implements Pull {
    * Compares every key of the partition, in order and in pages. The peer's clock of the first page is adopted after the
    * last one. Until then, late copies of the writes in it are dropped for the keys that were passed (rule
    * adopt-clock-last, {@link PartitionReplica.beginComparison}).
+   *
+   * If the peer restarts meanwhile, the comparison has to start again (rule sync-within-one-run).
    */
   private async compare(): Promise<void> {
     const { clock, logger } = this.deps;

@@ -15,6 +15,9 @@ interface DeferredDotsDeps {
  *
  * A deferred dot stays in the context of its key instead, so the shorter clock is still right for each key. The stored
  * clock gets every dot at once: a crash leaves nothing special behind, and the deferral can end at any time.
+ *
+ * While dots are deferred, the owner refuses syncs, counts, and queries for its clock alone: they would take it for the
+ * list of all its writes.
  */
 export class DeferredDots {
   /** The clock that the replica is catching up with. */

@@ -63,7 +63,8 @@ export function itemsDemand(bucket: string, count: number, total: number, sentBy
 
 /**
  * A patch in a request for `total` keys. Its cost depends on the size of the value, which only its proposer sees. Large
- * ones wait for the tick budget there, so they must not hold the seats of small requests.
+ * ones wait for the tick budget there, so they must not hold the seats of small requests. Each patch costs as much as
+ * the largest small request, and is bulk work unless its bucket's recent ones were small (rule bounded-patches).
  */
 export function patchDemand(
   bucket: string,
