@@ -1,9 +1,11 @@
 /** A real state file. Its layout is LMDB's, so this fails if a new version of LMDB changes it. */
-import { mkdtemp, open, readFile, rm } from 'node:fs/promises';
+import { mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { PAGE_HEADER_BYTES } from '../lmdb-file.ts';
 import { LmdbStateTable } from '../lmdb-state-table.ts';
+import { loadTrees } from './page-loader.ts';
 import { readAhead } from './read-ahead.ts';
 
 const KEYS = 2000;
@@ -46,4 +48,24 @@ it.each([
 
 it('reads no large value for a scan of keys', async () => {
   expect(await valuesRead(8192, { withValues: false })).toEqual([]);
+});
+
+it('rejects for a damaged branch, and leaves no read of its children behind', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'quorate-read-ahead-'));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const table = await LmdbStateTable.open(folder, true, 0);
+  await table.write(between(0, 100).map((i) => ({ key: keyOf(i), value: Buffer.alloc(200) })));
+  await table.close();
+  const [content, file] = [await readFile(table.path), await open(table.path)];
+  const { root = 0, pageBytes } = await loadTrees(file);
+  await file.close();
+  // The offset of the root's fourth node, which the search for the bounds does not visit.
+  content.writeUInt16LE(60_000, root * pageBytes + PAGE_HEADER_BYTES + 2 * 3);
+  await writeFile(table.path, content);
+  const read = vi.spyOn(Object.getPrototypeOf(file), 'read');
+  onTestFinished(() => read.mockRestore());
+  const range = { bounds: [keyOf(0), keyOf(100)], keys: KEYS, bytes: Infinity, withValues: true } as const;
+  await expect(readAhead(table.path, range, 4)).rejects.toThrow(RangeError);
+  // Nobody would handle the rejection of a read that followed those of the meta pages and the root.
+  expect(read).toHaveBeenCalledTimes(3);
 });

@@ -27,7 +27,11 @@ export async function readAhead(path: string, range: ScanRange, threads: number)
       loaded.set(number, page);
       return page;
     };
-    const loadWithSiblings = (number: number) => Promise.all([load(number), ...walk.siblings(threads - 1).map(load)]);
+    const loadWithSiblings = (number: number) => {
+      // A damaged parent throws here, before any read has begun whose rejection nobody would handle.
+      const siblings = walk.siblings(threads - 1);
+      return Promise.all([load(number), ...siblings.map(load)]);
+    };
     const readValue = (extent: Extent): Promise<void> => readExtent(file, extent);
     for (const number of walk.pages()) {
       if (keys < 0 || bytes < 0) return;
