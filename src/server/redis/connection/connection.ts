@@ -64,7 +64,7 @@ export class Connection {
   private pushed = '';
   private requestBytes = 0;
   private replyBytes = 0;
-  /** That of the latest read. Each command keeps the one that it has arrived with. */
+  /** That of the read which has brought the command that was interpreted last. */
   private deadline: RequestDeadline;
   /** `needed`: a request has begun, and asks for admission once the commands of the current read are in the queue. */
   private turn: 'needed' | 'awaited' | 'granted' = 'granted';
@@ -137,10 +137,10 @@ export class Connection {
     if (this.isEnding) return;
     const { clock } = this.deps.service.options;
     const nowMs = clock.monotonicMs();
-    this.deadline = new RequestDeadline(clock, this.deps.service.backlog.sentMs(this.socket, nowMs), nowMs);
+    const deadline = new RequestDeadline(clock, this.deps.service.backlog.sentMs(this.socket, nowMs), nowMs);
     try {
       this.setLimits();
-      this.parser.push(chunk, (request) => this.take(request));
+      this.parser.push(chunk, (request) => this.take(request, deadline));
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       this.deps.metrics.malformed++;
@@ -420,15 +420,16 @@ export class Connection {
     if (this.isEnding) this.close();
   }
 
-  private take(request: Request): void {
+  private take(request: Request, deadline: RequestDeadline): void {
     if (this.hasQuit) return;
     const pendingReply = this.reserveReply(bytesOf(request ?? []));
     const { gate } = this.runner;
-    if (gate.isClosed) gate.defer(() => this.interpret(request, pendingReply));
-    else this.interpret(request, pendingReply);
+    if (gate.isClosed) gate.defer(() => this.interpret(request, deadline, pendingReply));
+    else this.interpret(request, deadline, pendingReply);
   }
 
-  private interpret(request: Request, pendingReply: PendingReply): void {
+  private interpret(request: Request, deadline: RequestDeadline, pendingReply: PendingReply): void {
+    this.deadline = deadline;
     const done = this.replyTo(pendingReply);
     if (request === undefined)
       this.runner.reject(new Failure(`ERR the command has more than ${this.parser.limits.bytes} bytes`), done);

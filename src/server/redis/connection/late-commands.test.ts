@@ -1,10 +1,11 @@
 /** Rule no-late-writes for the commands of a pipeline, which wait for those before them. */
-import { beforeEach, expect, it, vi } from 'vitest';
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { ManualClock } from '../../../../test/support/manual-clock.ts';
 import { startRedis, TestClient } from '../../../../test/support/redis-server.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import { PauseDetector } from '../../../replication/membership/failure-detection/heartbeats.ts';
 import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
+import { CommandGate } from './command-gate.ts';
 
 const TIMEOUT_MS = 2000;
 const MINUTE_MS = 60_000;
@@ -56,11 +57,33 @@ it('a shorter pause is taken from the timeout of each write', async () => {
   ]);
 });
 
-it('a shorter pause is taken from the timeout of a command that writes several keys', async () => {
-  const write = vi.spyOn(store, 'write');
-  clock.advance(1500);
-  await client.ask('COPY before other');
-  expect(write.mock.calls.map(([{ timeoutMs }]) => timeoutMs)).toEqual([TIMEOUT_MS - 1500]);
+it('a move that has begun just in time is not left half done', async () => {
+  const write = store.write.bind(store);
+  vi.spyOn(store, 'write').mockImplementation((request) => {
+    clock.advance(20);
+    return write(request);
+  });
+  clock.advance(TIMEOUT_MS - 10);
+  expect(await client.ask('RENAME before after', 'EXISTS before')).toBe('+OK\r\n:0\r\n');
+});
+
+it('commands that wait for the text of a script keep their age, although newer ones arrive', async () => {
+  let release = () => {};
+  const held = new Promise<void>((resolve) => {
+    release = resolve;
+  });
+  const get = store.get.bind(store);
+  vi.spyOn(store, 'get').mockImplementationOnce((request) => held.then(() => get(request)));
+  const defer = vi.spyOn(CommandGate.prototype, 'defer');
+  onTestFinished(() => defer.mockRestore());
+  clock.advance(TIMEOUT_MS + 1);
+  const replies = client.ask('GET before', `EVALSHA ${'0'.repeat(40)} 0`, 'SET a v', 'FLUSHDB');
+  await vi.waitFor(() => expect(defer).toHaveBeenCalledTimes(3));
+  client.socket.write('PING\r\n');
+  await vi.waitFor(() => expect(defer).toHaveBeenCalledTimes(4));
+  release();
+  expect((await replies).match(/timed out before it began/g)).toHaveLength(2);
+  expect(writes()).toEqual([]);
 });
 
 it('a write is not begun once it has waited for a minute behind commands that failed', async () => {
@@ -68,7 +91,8 @@ it('a write is not begun once it has waited for a minute behind commands that fa
     clock.advance(MINUTE_MS);
     throw new StoreError('deadline-exceeded', 'no owner has replied');
   });
-  expect(await client.ask('GET slow', 'SET a v')).toContain('timed out before it began');
+  const replies = await client.ask('GET slow', 'SET a v', 'FLUSHDB', 'SET b v');
+  expect(replies.match(/timed out before it began/g)).toHaveLength(3);
   expect(writes()).toEqual([]);
 });
 

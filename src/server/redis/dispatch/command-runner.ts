@@ -9,7 +9,6 @@ import { CommandGate } from '../connection/command-gate.ts';
 import type { Session } from '../connection/session.ts';
 import type { SessionCommand } from '../connection/session-commands.ts';
 import type { Buckets } from '../keys/buckets.ts';
-import { LATE } from '../keys/key-group.ts';
 import { keyOf } from '../keys/key-names.ts';
 import type { KeyPlan, KeyStep } from '../keys/key-plan.ts';
 import type { KeyQueue } from '../keys/key-queue.ts';
@@ -52,7 +51,7 @@ export interface RunnerDeps {
 
 /** The connection, as far as commands need it. */
 export interface Origin extends PushTarget {
-  /** That of the commands that were read last. */
+  /** That of the command that is being interpreted. */
   deadline(): RequestDeadline;
   quit(): void;
   setBlocked(waiter: Waiter | undefined): void;
@@ -224,16 +223,17 @@ export class CommandRunner {
         return error instanceof StoreError ? failureOf(error, access === 'write') : this.failureOf(error);
       }
     };
-    this.runExclusive(work, done, { isWrite: access === 'write' });
+    if (access === 'write') this.queue.addExclusiveWrite(this.origin.deadline(), work, done);
+    else this.queue.addExclusive(work, done);
   }
 
   private runProcedure(procedure: Procedure, done: Done): void {
     const { reads, writes } = procedure;
     const targets = new Map(reads.map((key) => [key, this.targetOf(key, 'read')]));
     for (const key of writes) targets.set(key, this.targetOf(key, 'write'));
-    const work = (timeoutMs: number) =>
-      runProcedure(procedure, targets, this.queue.deps, timeoutMs).catch((error) => this.failureOf(error));
-    this.runExclusive(work, done, { isWrite: writes.length > 0 });
+    const work = () => runProcedure(procedure, targets, this.queue.deps).catch((error) => this.failureOf(error));
+    if (writes.length > 0) this.queue.addExclusiveWrite(this.origin.deadline(), work, done);
+    else this.queue.addExclusive(work, done);
   }
 
   private block({ name, keys, argsFor, timeoutMs }: BlockingCall, done: Done): void {
@@ -259,18 +259,7 @@ export class CommandRunner {
         return this.failureOf(error);
       }
     };
-    this.runExclusive(work, done, { isWrite: true });
-  }
-
-  /** A write that may have timed out in its socket is not begun (rule no-late-writes). */
-  private runExclusive(
-    work: (timeoutMs: number) => Promise<Reply>,
-    done: Done,
-    { isWrite }: { isWrite: boolean },
-  ): void {
-    const { requestTimeoutMs } = this.deps.service.options.limits;
-    const timeoutMs = isWrite ? this.origin.deadline().leftForCommand(requestTimeoutMs) : requestTimeoutMs;
-    this.queue.addExclusive(async () => (timeoutMs < 1 ? failureOf(LATE, false) : work(timeoutMs)), done);
+    this.queue.addExclusiveWrite(this.origin.deadline(), work, done);
   }
 
   private discardTransaction(): void {

@@ -3,6 +3,7 @@ import { type ErrorCode, StoreError } from '../../../platform/contracts/errors.t
 import type { GetResult, SiblingView, WriteRequest, WriteResult } from '../../../replication/coordinator/api.ts';
 import { costOfBytes, costOfScript, itemsDemand } from '../../serving/admission/demand.ts';
 import type { Grant, Work } from '../../serving/admission/work.ts';
+import type { RequestDeadline } from '../../serving/request-deadline.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';
 import type { KeyCommand } from '../commands/command.ts';
 import { envOf } from '../commands/command.ts';
@@ -18,8 +19,7 @@ import type { WatchedKey } from './watched-key.ts';
 
 interface Queue {
   readonly deps: GroupDeps;
-  /** When a request of the connection last succeeded, on the monotonic clock. */
-  readonly servedMs: number;
+  timeLeftMs(deadline: RequestDeadline, addedMs: number): number;
   write(group: KeyGroup, request: WriteRequest): void;
   ended(group: KeyGroup, isServed: boolean): void;
 }
@@ -30,8 +30,6 @@ const BYTES_MAX = 256 * 1024;
 const READS_MAX = 4;
 /** A long reply never joins writes: the coordinator would compute it in one step, instead of in parts. */
 const weightOfRead = ({ hasLongReply }: KeyCommand): number => (hasLongReply ? READS_MAX + 1 : 1);
-/** Maximum age of a command when it starts, unless the client receives replies meanwhile. */
-const WAIT_MS_MAX = 60_000;
 
 export interface WatchOptions {
   readonly watched: WatchedKey | undefined;
@@ -124,10 +122,7 @@ export class KeyGroup implements Work {
   }
 
   private get timeoutMs(): number {
-    const { clock, limits } = this.queue.deps.service.options;
-    const sinceMs = Math.max(this.addedMs, this.queue.servedMs);
-    const leftMs = WAIT_MS_MAX - (clock.monotonicMs() - sinceMs);
-    return this.target.deadline.leftForCommand(Math.min(limits.requestTimeoutMs, leftMs));
+    return this.queue.timeLeftMs(this.target.deadline, this.addedMs);
   }
 
   private write(): void {

@@ -1,8 +1,9 @@
 import type { StoreError } from '../../../platform/contracts/errors.ts';
 import type { WriteRequest } from '../../../replication/coordinator/api.ts';
+import type { RequestDeadline } from '../../serving/request-deadline.ts';
 import { failureOf } from '../protocol/errors.ts';
 import { Failure, type Reply } from '../protocol/reply.ts';
-import { KeyGroup, type WatchOptions } from './key-group.ts';
+import { KeyGroup, LATE, type WatchOptions } from './key-group.ts';
 import { type GroupDeps, keyIdOf, type Target, type Task } from './task.ts';
 import type { WatchedKey } from './watched-key.ts';
 
@@ -20,6 +21,8 @@ export interface AtomicPart {
 
 /** Maximum number of concurrent groups per connection. Their values may be large. */
 const GROUPS_MAX = 64;
+/** Maximum age of a command when it starts, unless the client receives replies meanwhile. */
+const WAIT_MS_MAX = 60_000;
 
 /** Commands that may run concurrently, since no client could observe it. */
 interface Stage {
@@ -48,7 +51,8 @@ export class KeyQueue {
   private running = 0;
   /** Writes that have started in this event-loop tick. */
   private pendingWrites: { readonly group: KeyGroup; readonly request: WriteRequest }[] = [];
-  servedMs = Number.NEGATIVE_INFINITY;
+  /** When a request of the connection last succeeded, on the monotonic clock. */
+  private servedMs = Number.NEGATIVE_INFINITY;
 
   constructor(readonly deps: QueueDeps) {}
 
@@ -97,11 +101,27 @@ export class KeyQueue {
     const wait = (): void => {
       void work().then((reply) => {
         done(reply);
-        this.ended(undefined, true);
+        this.ended(undefined, !(reply instanceof Failure));
       });
     };
     const stage = this.newStage('write');
     stage.open = stage.waiting.push({ wait, reject: (error) => done(failureOf(error, false)) });
+  }
+
+  /**
+   * As {@link addExclusive}, for a write of several steps. It is refused if it is late. Once it has begun, it is not cut
+   * short by its wait, because that would leave it half done.
+   */
+  addExclusiveWrite(deadline: RequestDeadline, work: () => Promise<Reply>, done: (reply: Reply) => void): void {
+    const addedMs = this.deps.service.options.clock.monotonicMs();
+    this.addExclusive(async () => (this.timeLeftMs(deadline, addedMs) < 1 ? failureOf(LATE, false) : work()), done);
+  }
+
+  /** The timeout of a command that begins now. If it is below 1, a write must not begin (rule no-late-writes). */
+  timeLeftMs(deadline: RequestDeadline, addedMs: number): number {
+    const { clock, limits } = this.deps.service.options;
+    const leftMs = WAIT_MS_MAX - (clock.monotonicMs() - Math.max(addedMs, this.servedMs));
+    return deadline.leftForCommand(Math.min(limits.requestTimeoutMs, leftMs));
   }
 
   /** Calls `run` once all earlier commands have ended, and before later ones start; or with the reason why not. */

@@ -36,9 +36,8 @@ export async function runProcedure(
   { run, writes }: Procedure,
   targets: ReadonlyMap<string, Target>,
   deps: GroupDeps,
-  timeoutMs: number,
 ): Promise<Reply> {
-  const keys = new KeyAccess(deps, targets, timeoutMs);
+  const keys = new KeyAccess(deps, targets);
   const isWrite = writes.length > 0;
   const [{ bucket } = { bucket: '' }] = targets.values();
   try {
@@ -69,7 +68,6 @@ export class KeyAccess {
       readonly service: Pick<Service, 'api' | 'options'>;
     },
     private readonly targets: ReadonlyMap<string, Target>,
-    private readonly timeoutMs: number,
   ) {}
 
   get contents(): Contents {
@@ -84,8 +82,9 @@ export class KeyAccess {
 
   /** Returns false without waiting once half of the command's time is over. */
   async pause(ms: number): Promise<boolean> {
-    if (this.leftMs() - ms < this.timeoutMs / 2) return false;
-    await sleep(this.deps.service.options.clock, ms);
+    const { clock, limits } = this.deps.service.options;
+    if (this.leftMs() - ms < limits.requestTimeoutMs / 2) return false;
+    await sleep(clock, ms);
     return true;
   }
 
@@ -156,8 +155,9 @@ export class KeyAccess {
   }
 
   private leftMs(): number {
-    const nowMs = this.deps.service.options.clock.monotonicMs();
-    this.endMs ??= nowMs + this.timeoutMs;
+    const { clock, limits } = this.deps.service.options;
+    const nowMs = clock.monotonicMs();
+    this.endMs ??= nowMs + limits.requestTimeoutMs;
     const leftMs = this.endMs - nowMs;
     if (leftMs < 1) throw new StoreError('deadline-exceeded', 'other clients kept changing the keys');
     return leftMs;
