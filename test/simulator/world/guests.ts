@@ -98,7 +98,9 @@ export class Guests {
     // While the first one has no grant yet, the copy may get it: then that is the latest folder, and the other one an
     // older copy.
     const isThere = isCopied ? first.sees(first) : first.isRunning;
-    if (this.guest !== undefined || !isThere) return;
+    // The first one's folder is lost if the second takes its place. Two lost folders can leave no majority of voters.
+    const isOtherLost = this.simulation.machines.some((other) => other !== first && other.isLost);
+    if (this.guest !== undefined || !isThere || isOtherLost) return;
     const second = this.enter(first, undefined);
     if (isCopied) second.disk.become(first.disk);
     this.doubles.push(second);
@@ -134,11 +136,15 @@ export class Guests {
     return true;
   }
 
+  /** Whether a second process of the node runs, which may take its place. */
+  hasSecond(id: NodeId): boolean {
+    return this.guest?.machine.id === id && this.guest.host === undefined;
+  }
+
   /** True if the node had one. */
   stopSecond(id: NodeId): boolean {
-    const { guest } = this;
-    if (guest?.machine.id !== id || guest.host !== undefined) return false;
-    guest.machine.crash(false, false);
+    if (!this.hasSecond(id)) return false;
+    this.guest?.machine.crash(false, false);
     this.guest = undefined;
     return true;
   }
