@@ -20,9 +20,10 @@ export class Ledger {
    * a quorum of owners, and every write that counts is on the disk of another machine that is kept.
    */
   canLose(...lost: readonly Machine[]): boolean {
-    const { machines, members, plan } = this.simulation;
+    const { faults, machines, members, plan } = this.simulation;
     if (!lost.every((machine) => members.includes(machine))) return false;
-    const kept = machines.filter((other) => !lost.includes(other) && !other.isLost && !other.isDisplaced);
+    const isAtRisk = (one: Machine): boolean => one.isLost || one.isDisplaced || faults.guests.hasSecond(one.id);
+    const kept = machines.filter((other) => !lost.includes(other) && !isAtRisk(other));
     const voters = settledVoters(machines);
     const votersKept = voters.filter((voter) => kept.includes(voter)).length;
     if (votersKept <= voters.length / 2 || kept.length < machines.length - lost.length) return false;

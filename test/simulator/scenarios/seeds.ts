@@ -451,4 +451,12 @@ export const FALSE_ALARMS: readonly NamedRun[] = [
     name: 'The simulator started an upgraded node on a foreign folder with the previous release, which nobody talks to.',
     file: '89977704.json.gz',
   },
+  {
+    name: 'The simulator stopped a second process that had replaced a voter, while another voter had lost its folder.',
+    file: '1206800169.json.gz',
+  },
+  {
+    name: 'An approximate count had a deleted key, since the only owner that could count had not noticed its loss.',
+    file: '235523477.json.gz',
+  },
 ];

@@ -1,5 +1,5 @@
 import { type BucketProperties, consistencyOf } from '../../../../src/core/cluster/bucket-properties.ts';
-import { bucketOf, keyOf, type ObjectKey } from '../../../../src/core/ids.ts';
+import { bucketOf, keyOf, type ObjectKey, objectKey } from '../../../../src/core/ids.ts';
 import type { GetResult, WriteResult } from '../../../../src/replication/coordinator/api.ts';
 import { changeTo, put } from '../../../support/requests.ts';
 import type { Simulation } from '../../simulation.ts';
@@ -180,8 +180,12 @@ export class Deletions extends BucketWorkload<DeletionOperation> {
       `count ${bucket}`,
       async (serving) => ({ epoch: epochAt(serving), ...(await serving.keys.usageOf(bucket, TIMEOUT_MS)) }),
       ({ epoch, keys, accuracy }, { name }) => {
+        // An owner counts a record until it notices its loss. Only an exact count has a second owner to confirm it.
+        const mayBeLost = (key: string): boolean =>
+          accuracy !== 'exact' && this.simulation.faults.rotting.isDamaged(objectKey(bucket, key));
         const possible = [...this.writes].filter(
-          ([text, write]) => write.bucket === bucket && this.mayBeShown(text, epoch) === 'kept',
+          ([text, write]) =>
+            write.bucket === bucket && (this.mayBeShown(text, epoch) === 'kept' || mayBeLost(write.key)),
         );
         const most = expected ?? new Set(possible.map(([, { key }]) => key)).size;
         const least = accuracy === 'partial' ? 0 : (expected ?? 0);
