@@ -9,7 +9,7 @@ export interface ListingFacts {
   readonly limit: number;
   /** This node's index of the bucket, if it is built, with the size of an entry in recent pages. */
   readonly index: { readonly listedBytes: number } | undefined;
-  /** Whether owners have differed in an earlier round of the request. */
+  /** Whether the owners' pages have differed in an earlier round of the request. */
   readonly hasDiffered: boolean;
 }
 

@@ -72,7 +72,10 @@ export class RequestDeadline {
     return sentAgeMs && sentAgeMs + this.elapsedMs(this.headSentMs);
   }
 
-  /** Begins a wait for admission. Returns the wait so far, and the rest of `timeoutMs`. `isExtended`: see 2 above. */
+  /**
+   * Begins a wait for admission. Returns the wait so far, and the rest of `timeoutMs`. `isExtended`: whether the wait
+   * extends the default timeout, as it does for a batch or a large value.
+   */
   enterQueue(timeoutMs: number | undefined, isExtended: boolean): { unseenMs: number; leftMs: number | undefined } {
     this.queuedSinceMs = this.clock.monotonicMs();
     const unseenMs = this.waitedMs();

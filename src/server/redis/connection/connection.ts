@@ -64,7 +64,7 @@ export class Connection {
   private pushed = '';
   private requestBytes = 0;
   private replyBytes = 0;
-  /** That of the read which has brought the command that was interpreted last. */
+  /** The deadline of the command that was interpreted last. Commands from one read of the socket share it. */
   private deadline: RequestDeadline;
   /** `needed`: a request has begun, and asks for admission once the commands of the current read are in the queue. */
   private turn: 'needed' | 'awaited' | 'granted' = 'granted';

@@ -51,7 +51,7 @@ export interface RunnerDeps {
 
 /** The connection, as far as commands need it. */
 export interface Origin extends PushTarget {
-  /** That of the command that is being interpreted. */
+  /** The deadline of the command that is being interpreted. */
   deadline(): RequestDeadline;
   quit(): void;
   setBlocked(waiter: Waiter | undefined): void;

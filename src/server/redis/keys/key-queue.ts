@@ -109,8 +109,8 @@ export class KeyQueue {
   }
 
   /**
-   * As {@link addExclusive}, for a write of several steps. It is refused if it is late. Once it has begun, it is not cut
-   * short by its wait, because that would leave it half done.
+   * As {@link addExclusive}, for a write of several steps. A late write is refused. One that begins in time gets its
+   * whole timeout, because a shorter one could leave it half done.
    */
   addExclusiveWrite(deadline: RequestDeadline, work: () => Promise<Reply>, done: (reply: Reply) => void): void {
     const addedMs = this.deps.service.options.clock.monotonicMs();
