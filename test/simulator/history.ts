@@ -256,14 +256,14 @@ export class History {
   }
 
   /** Whether the put has several copies, and so many others had followed by then that its receipt may be gone. */
-  mayBeForgotten(operation: number, byMs: number, isUpgrading: boolean): boolean {
+  mayBeForgotten(operation: number, byMs: number): boolean {
     const [first, ...later] = this.eventsOfOperation(operation);
     if (first === undefined || later.length === 0) return false;
     const request = this.byOperation.get(operation);
     const sinceMs = request?.invokedMs ?? 0;
     const acknowledged = request === undefined ? [] : this.acknowledgedEvents(request);
     const isHedge = ({ write }: WriteEvent): boolean => write?.attempt === 'retry';
-    const hasMark = !isUpgrading && later.length === 1 && acknowledged.length === 1 && acknowledged.every(isHedge);
+    const hasMark = later.length === 1 && acknowledged.length === 1 && acknowledged.every(isHedge);
     const others = this.eventsOf(first.key).filter(
       (one) => isForwarded(one) && one.atMs >= sinceMs && one.atMs <= byMs,
     );

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { registryEnvironment } from './registry.ts';
 
-const PREVIOUS = { version: '0.11.0', commit: '612c8345739f9868b90f70d69739237b66458e27' };
+const PREVIOUS = { version: '0.12.0', commit: 'a003c310db14d1911bf8268374b5e0469c763094' };
 
 /** Vitest runs this file where it is, and `npm run faults` its compiled copy in `dist/`. */
 const ROOT = fileURLToPath(new URL(import.meta.url.endsWith('.ts') ? '../..' : '../../..', import.meta.url));

@@ -1,6 +1,5 @@
 import type { DotSet } from '../../src/core/causality/dot-set.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAfter } from '../../src/core/causality/timestamp.ts';
-import { MARKED_KEPT } from '../../src/core/idempotency/receipts.ts';
 import { nodeId } from '../../src/core/ids.ts';
 import { DELETE, type KeyChange } from '../../src/core/key-change.ts';
 import type { MembershipView } from '../../src/replication/membership/membership-view.ts';
@@ -14,7 +13,7 @@ import { openTestStore } from './storage.ts';
 export function plainVersions(
   until: Timestamp = NO_TIMESTAMP,
   nowMs = () => 0,
-): Pick<ReplicasDeps, 'versions' | 'lwwUntil' | 'lwwProof' | 'markedQuota' | 'nowMs' | 'safeActor' | 'writingActor'> {
+): Pick<ReplicasDeps, 'versions' | 'lwwUntil' | 'lwwProof' | 'nowMs' | 'safeActor' | 'writingActor'> {
   const lwwUntil = () => until;
   let last = NO_TIMESTAMP;
   const hlc = {
@@ -30,10 +29,9 @@ export function plainVersions(
   return {
     versions: new NewVersions({
       ...{ hlc, nowMs, lwwUntil, receiptMs: 600_000, objectBytes: 1 << 24 },
-      ...{ markedQuota: () => MARKED_KEPT, checksum32: () => 0, hash64: () => 0n },
+      ...{ checksum32: () => 0, hash64: () => 0n },
     }),
     lwwUntil,
-    markedQuota: () => MARKED_KEPT,
     lwwProof: { until: lwwUntil, request: () => {} },
     nowMs,
     safeActor: () => undefined,

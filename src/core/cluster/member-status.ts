@@ -21,11 +21,6 @@ export function olderMember({ members }: Pick<ClusterState, 'members'>, version:
   return members.find((member) => hasStarted(member) && member.protocol < version);
 }
 
-/** The lowest protocol version with which a member has last run. Infinite if none has started. */
-export function oldestProtocol({ members }: Pick<ClusterState, 'members'>): number {
-  return Math.min(...members.filter(hasStarted).map(({ protocol }) => protocol));
-}
-
 const hasStarted = ({ grant, state }: Member): boolean => grant > 0 && state !== 'down';
 
 /**

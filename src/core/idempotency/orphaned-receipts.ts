@@ -23,18 +23,12 @@ const NONE: readonly Uint8Array[] = [];
  *
  * Each has the rank of the sibling that it stands for, so it beats only other copies of the writes that this one had.
  */
-export function tombstonesOfOrphans(
-  gone: Siblings,
-  kept: Siblings,
-  nowMs: number,
-  markedQuota: number,
-): readonly Uint8Array[] {
+export function tombstonesOfOrphans(gone: Siblings, kept: Siblings, nowMs: number): readonly Uint8Array[] {
   if (gone.every(({ version }) => isPlain(version)) || !gone.every(isValue) || !kept.every(isValue)) return NONE;
   const [replaced, heirs] = [gone.map(withHead), kept.map(withHead)];
-  const isOrphan = (receipt: EncodedReceipt): boolean =>
-    !isInherited(receipt, heirs, markedQuota) && endMsOf(receipt) > nowMs;
+  const isOrphan = (receipt: EncodedReceipt): boolean => !isInherited(receipt, heirs) && endMsOf(receipt) > nowMs;
   if (!replaced.some(({ receipts }) => receipts.some(isOrphan))) return NONE;
-  const due = { receipts: receiptsStillDue([...replaced, ...heirs], markedQuota) };
+  const due = { receipts: receiptsStillDue([...replaced, ...heirs]) };
   return replaced.flatMap((one) => {
     const receipts = one.receipts.filter((receipt) => isOrphan(receipt) && hasReceipt(due, receipt));
     if (receipts.length === 0) return [];

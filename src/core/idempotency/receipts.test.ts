@@ -3,7 +3,7 @@ import { dotOf } from '../causality/dot.ts';
 import type { Timestamp } from '../causality/timestamp.ts';
 import { EncodedReceipt } from '../versions/receipt.ts';
 import { forwardedName } from './forwarded-name.ts';
-import { isInherited, keptAsRetries, latestReceipts, MARKED_KEPT } from './receipts.ts';
+import { isInherited, keptAsRetries, latestReceipts } from './receipts.ts';
 
 const SORTS = ['client', 'retry', 'forwarded', 'hedge'] as const;
 type Sort = (typeof SORTS)[number];
@@ -36,7 +36,7 @@ it.each(SORTS.flatMap((sort) => SORTS.map((other) => [sort, other] as const)))(
       const receipts = later(other, count);
       const heir = { sibling: { dot: dotOf(2, 1, 1) }, timestamp: 1000 as Timestamp, receipts };
       expect(latestReceipts([receipts, [old]]).includes(old), `kept after ${count}`).toBe(!isEvicted);
-      expect(isInherited(old, [heir], MARKED_KEPT), `evicted after ${count}`).toBe(isEvicted);
+      expect(isInherited(old, [heir]), `evicted after ${count}`).toBe(isEvicted);
     }
   },
 );

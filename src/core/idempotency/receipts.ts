@@ -42,16 +42,6 @@ export const RECEIPTS_KEPT = 8;
 
 /** The same for retries. One pause makes every concurrent caller of a key retry, so eight are soon reached. */
 export const MARKED_KEPT = 64;
-/** The first protocol version whose nodes keep that many, and count the marks of forwarded puts apart. */
-export const FIRST_WITH_MANY_MARKS = 23;
-
-/**
- * How many marked receipts of each sort the owners keep, if no member speaks less than this protocol version. Why not
- * more at once? Each write of an earlier release would drop the surplus, and the other owners would then save it in
- * tombstones (`./orphaned-receipts.ts`).
- */
-export const markedQuotaWith = (oldestProtocol: number): number =>
-  oldestProtocol >= FIRST_WITH_MANY_MARKS ? MARKED_KEPT : RECEIPTS_KEPT;
 
 /** How long receipts outlive a deleted or expired value: clients may still retry the writes. */
 export const RECEIPTS_MS = 600_000;
@@ -71,18 +61,14 @@ export interface ReceiptHolder extends Pick<HeadWithReceipts, 'timestamp' | 'rec
 }
 
 /** The receipts that a write inherits from the siblings that it replaces. `seen` are those in the client's context. */
-export function receiptsOf(
-  siblings: readonly Sibling[],
-  seen = NO_RECEIPTS,
-  markedQuota = MARKED_KEPT,
-): readonly EncodedReceipt[] {
+export function receiptsOf(siblings: readonly Sibling[], seen = NO_RECEIPTS): readonly EncodedReceipt[] {
   if (seen.length === 0 && siblings.every(({ version }) => isPlain(version))) return NO_RECEIPTS;
   const heads = siblings.map(withHead);
   const missing = seen.filter((one) => !heads.some((head) => hasReceipt(head, one)));
   const [first] = heads;
   if (first !== undefined && heads.length === 1 && missing.length === 0)
-    return timestamped(first).filter(quotaOfEachSort(RECEIPTS_KEPT, markedQuota));
-  return latestReceipts([...heads.map(timestamped), missing], RECEIPTS_KEPT, markedQuota);
+    return timestamped(first).filter(quotaOfEachSort(RECEIPTS_KEPT, MARKED_KEPT));
+  return latestReceipts([...heads.map(timestamped), missing]);
 }
 
 /** The latest receipts of each sort, one for each name. Each list has its latest one first. */
@@ -100,8 +86,8 @@ export function latestReceipts(
 }
 
 /** The receipts that a key must not lose: those of its latest write, and the quota of each sort before. */
-export const receiptsStillDue = (holders: readonly ReceiptHolder[], markedQuota: number): readonly EncodedReceipt[] =>
-  latestReceipts(holders.map(timestamped), RECEIPTS_KEPT + 1, markedQuota + 1);
+export const receiptsStillDue = (holders: readonly ReceiptHolder[]): readonly EncodedReceipt[] =>
+  latestReceipts(holders.map(timestamped), RECEIPTS_KEPT + 1, MARKED_KEPT + 1);
 
 /** Returns a test that admits the first receipts of each sort. A marked receipt also counts among all of its origin. */
 function quotaOfEachSort(quota: number, markedQuota: number): (receipt: EncodedReceipt) => boolean {
@@ -122,16 +108,13 @@ export function keptAsRetries(inherited: readonly EncodedReceipt[]): readonly En
   return inherited.filter((receipt) => !staysAnyway(receipt));
 }
 
-/**
- * Whether later siblings have the receipts of one that goes (law 2). Otherwise they must stay without it. This takes no
- * write, so it always has the larger quota. During an upgrade, that can keep a tombstone until it is covered or expires.
- */
+/** Whether later siblings have the receipts of one that goes (law 2). Otherwise they must stay without it. */
 export function areReceiptsInherited(gone: ReceiptHolder, later: readonly ReceiptHolder[]): boolean {
-  return timestamped(gone).every((receipt) => isInherited(receipt, later, MARKED_KEPT));
+  return timestamped(gone).every((receipt) => isInherited(receipt, later));
 }
 
-export const isInherited = (receipt: EncodedReceipt, later: readonly ReceiptHolder[], markedQuota: number): boolean =>
-  later.some((one) => hasReceipt(one, receipt) || isEvicted(receipt, one, markedQuota));
+export const isInherited = (receipt: EncodedReceipt, later: readonly ReceiptHolder[]): boolean =>
+  later.some((one) => hasReceipt(one, receipt) || isEvicted(receipt, one));
 
 export function hasReceipt({ receipts }: Pick<ReceiptHolder, 'receipts'>, receipt: EncodedReceipt): boolean {
   for (const one of receipts) if (one.isSameWrite(receipt)) return true;
@@ -145,11 +128,11 @@ export function receiptWith(siblings: readonly Sibling[], idempotencyKey: string
 }
 
 /** Whether the sibling has replaced a full quota of later writes of the receipt's sort. Only marks evict a mark. */
-function isEvicted(receipt: EncodedReceipt, one: ReceiptHolder, markedQuota: number): boolean {
+function isEvicted(receipt: EncodedReceipt, one: ReceiptHolder): boolean {
   const { isGenerated, isRetry } = receipt;
   const own = ownReceipt(one, one.sibling.dot);
   const isOfSort = (other: EncodedReceipt): boolean => other.isGenerated === isGenerated && (!isRetry || other.isRetry);
-  const quota = isRetry ? markedQuota : RECEIPTS_KEPT;
+  const quota = isRetry ? MARKED_KEPT : RECEIPTS_KEPT;
   const last = one.receipts.filter((other) => other !== own && isOfSort(other))[quota - 1];
   return last !== undefined && compareReceipts(last, receipt) >= 0;
 }

@@ -5,7 +5,7 @@ import { formatDot } from '../causality/dot.ts';
 import { inOrder, type Sibling } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
 import { forwardedName } from '../idempotency/forwarded-name.ts';
-import { MARKED_KEPT, receiptsOf, receiptWith } from '../idempotency/receipts.ts';
+import { receiptsOf, receiptWith } from '../idempotency/receipts.ts';
 import { reduce, visible } from '../reduction/reduction.ts';
 import { LWW_FOREVER } from '../versions/kind.ts';
 import { EncodedReceipt } from '../versions/receipt.ts';
@@ -27,7 +27,7 @@ const names = (siblings: readonly Sibling[]) => siblings.map((one) => formatDot(
 
 /** The siblings after an owner has deleted the losers. `step` names the dots of its tombstones. */
 function settled(siblings: readonly Sibling[], step = 1): readonly Sibling[] {
-  const { covered = [], tombstones = [] } = deleteOfLosers(siblings, NO_TIMESTAMP, 0, MARKED_KEPT) ?? {};
+  const { covered = [], tombstones = [] } = deleteOfLosers(siblings, NO_TIMESTAMP, 0) ?? {};
   const added = tombstones.map((version, i) => ({ dot: dot(`9.${step}.${i + 1}`), version }));
   return inOrder([...siblings.filter((one) => !covered.includes(one.dot)), ...added]);
 }

@@ -57,12 +57,7 @@ export function losersAmong(values: Siblings): Siblings {
  * Undefined if no value loses. The delete also covers tombstones that only keep receipts which are no longer due, so
  * that a key with many racing writers does not grow. Those up to `lwwUntil` or with a touch have another job, and stay.
  */
-export function deleteOfLosers(
-  values: Siblings,
-  lwwUntil: Timestamp,
-  nowMs: number,
-  markedQuota: number,
-): LosersDelete | undefined {
+export function deleteOfLosers(values: Siblings, lwwUntil: Timestamp, nowMs: number): LosersDelete | undefined {
   if (values.length < 2) return undefined;
   const all = inRankOrder(values);
   const losses = all.flatMap((loser) => {
@@ -70,7 +65,7 @@ export function deleteOfLosers(
     return winner === undefined ? [] : { loser, winner };
   });
   if (losses.length === 0) return undefined;
-  const due = { receipts: receiptsStillDue(all, markedQuota) };
+  const due = { receipts: receiptsStillDue(all) };
   const isSpent = (one: Ranked): boolean =>
     one.isTombstone &&
     one.touch === undefined &&

@@ -7,7 +7,6 @@ import { type Actor, type Dot, formatDot } from '../causality/dot.ts';
 import { addDots, type DotSet, dotSetOf, dotsIn, EMPTY_DOTS, hasDot, lastCounter } from '../causality/dot-set.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
-import { MARKED_KEPT } from '../idempotency/receipts.ts';
 import { isTombstone } from '../versions/encoded-version.ts';
 import { LWW_FOREVER } from '../versions/kind.ts';
 import { EncodedReceipt } from '../versions/receipt.ts';
@@ -36,7 +35,6 @@ class Owner implements OwnerFacts {
   ) {}
 
   lwwUntil = () => this.until;
-  markedQuota = () => MARKED_KEPT;
   provenLwwUntil = () => this.until;
   nowMs = () => 0;
   safeActor = () => (this.hasActor ? this.actor : undefined);

@@ -36,8 +36,6 @@ export interface OwnerFacts {
   /** The same, as far as it is proven (rule drop-on-proof). */
   provenLwwUntil(): Timestamp;
   nowMs(): number;
-  /** How many marked receipts of each sort a key keeps. */
-  markedQuota(): number;
   /** The actor for writes that a merge must not omit, even while the owner catches up. */
   safeActor(): Actor | undefined;
   /** The actor for writes that can wait. */
@@ -122,7 +120,7 @@ export function keepRemnants(
   const siblings = withSharedTouches(change.stored.siblings, sides, () => facts.lwwUntil() === LWW_FOREVER);
   const stored = { ...change.stored, siblings };
   const gone = sides.filter(({ dot }) => !hasSibling(stored, dot));
-  const versions = tombstonesOfOrphans(gone, siblings, facts.nowMs(), facts.markedQuota());
+  const versions = tombstonesOfOrphans(gone, siblings, facts.nowMs());
   if (versions.length === 0 && sameSiblings(stored, change.stored)) return change;
   const actor = facts.safeActor();
   if (actor === undefined) return undefined;
@@ -135,7 +133,7 @@ const mayLeaveRemnant = ({ version }: Sibling): boolean => !isPlain(version) || 
 function deleteRaceLosers(change: PendingChange, facts: OwnerFacts): PendingChange {
   if (change.stored.siblings.length < 2) return change;
   const values = rankedValuesIn(change.stored.siblings);
-  const losers = deleteOfLosers(values, facts.lwwUntil(), facts.nowMs(), facts.markedQuota());
+  const losers = deleteOfLosers(values, facts.lwwUntil(), facts.nowMs());
   const actor = losers && facts.writingActor();
   if (losers === undefined || actor === undefined) return change;
   return addOwnWrite(change, { reason: 'race', actor, covered: losers.covered, versions: losers.tombstones }, facts);

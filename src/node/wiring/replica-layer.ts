@@ -1,6 +1,5 @@
 import { NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts';
 import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
-import { markedQuotaWith } from '../../core/idempotency/receipts.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
 import type { Calls } from '../../platform/rpc/calls.ts';
 import { Recovery } from '../../replication/recovery/recovery.ts';
@@ -79,7 +78,6 @@ function createReplicas({ config, ports, membership, common, nowMs }: NodeBase, 
     const view = currentView();
     return view === undefined ? NO_TIMESTAMP : lwwUntil(view.state, key);
   };
-  const markedQuota = (): number => markedQuotaWith(currentView()?.oldestProtocol ?? 0);
   const lwwProof = new LwwProof({ ...common, hlc, nowMs });
   const versions = new NewVersions({
     hlc,
@@ -89,7 +87,6 @@ function createReplicas({ config, ports, membership, common, nowMs }: NodeBase, 
     lwwUntil: lwwUntilOf,
     receiptMs: config.timeouts.idempotencyMs,
     objectBytes: config.limits.objectBytes,
-    markedQuota,
     withoutSpent,
   });
   const replicas = new Replicas({
@@ -100,7 +97,6 @@ function createReplicas({ config, ports, membership, common, nowMs }: NodeBase, 
     nowMs,
     lwwUntil: lwwUntilOf,
     lwwProof,
-    markedQuota,
     isViewOutdated: () => membership.isViewOutdated,
     ownActor: () => servingState.actor,
     safeActor: () => servingState.safeActor,

@@ -6,10 +6,13 @@
  */
 
 /** Incremented with every release. Two nodes use the highest version that both support. */
-export const PROTOCOL_VERSION = 23;
+export const PROTOCOL_VERSION = 24;
 /** The lowest version that this release still supports, for rolling upgrades. */
-export const PROTOCOL_VERSION_MIN = 22;
+export const PROTOCOL_VERSION_MIN = 23;
 /** The first release with {@link PROTOCOL_VERSION_MIN}. Earlier ones must be upgraded to it first. */
-export const RELEASE_MIN = '0.11.0';
-/** The latest folder format, and the first version and release that read it. A node with that format rejects others. */
-export const LATEST_FORMAT_FROM = { format: 8, least: 22, release: '0.11.0' } as const;
+export const RELEASE_MIN = '0.12.0';
+/**
+ * The latest folder format, and the first of the supported versions and releases that reads it. A node with that format
+ * rejects earlier ones. This changes nothing unless the previous release cannot read the format.
+ */
+export const LATEST_FORMAT_FROM = { format: 8, least: PROTOCOL_VERSION_MIN, release: RELEASE_MIN } as const;

@@ -1,6 +1,5 @@
 import type { ClusterState, Member } from '../../core/cluster/cluster-state.ts';
 import { locationOf } from '../../core/cluster/member-location.ts';
-import { oldestProtocol } from '../../core/cluster/member-status.ts';
 import {
   type Epoch,
   type MemberNumber,
@@ -19,8 +18,6 @@ import { type PreferenceList, preferenceList, type Ring } from '../../core/ring/
  */
 export class MembershipView {
   readonly epoch: Epoch;
-  /** The lowest protocol version among the members. It falls again if one is downgraded. */
-  readonly oldestProtocol: number;
   private readonly readers: readonly (readonly Member[])[];
   private readonly stages: readonly Epoch[];
   private readonly otherSides: ReadonlyMap<Partition, readonly Member[]>;
@@ -37,7 +34,6 @@ export class MembershipView {
 
   constructor(readonly state: ClusterState) {
     this.epoch = state.epoch;
-    this.oldestProtocol = oldestProtocol(state);
     this.byNumber = new Map(state.members.map((member) => [member.number, member]));
     this.byId = new Map(state.members.map((member) => [member.id, member]));
     this.machines = new Map(state.members.map((member) => [member, locationOf(member).machine]));

@@ -24,7 +24,6 @@ import { coverable } from '../../core/crdt/entries.ts';
 import { mergedValues } from '../../core/crdt/merged-value.ts';
 import type { Step } from '../../core/crdt/operation.ts';
 import type { SumState } from '../../core/crdt/sum-states.ts';
-import { MARKED_KEPT } from '../../core/idempotency/receipts.ts';
 import { epoch, nodeId, objectKey, partition } from '../../core/ids.ts';
 import { isCrdtEntry } from '../../core/versions/encoded-version.ts';
 import { LWW_FOREVER } from '../../core/versions/kind.ts';
@@ -66,7 +65,6 @@ class Owner {
         hlc,
         nowMs: () => nowMs,
         lwwUntil: () => until,
-        markedQuota: () => MARKED_KEPT,
         receiptMs: 600_000,
         objectBytes: 1 << 24,
       },

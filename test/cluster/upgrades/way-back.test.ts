@@ -125,7 +125,7 @@ describe('a node that returns to the release before', () => {
     expect([await draw(cluster, 'n1', 'c'), await draw(cluster, 'n1', 'a')]).toEqual([3, 1]);
   });
 
-  it('reads and overwrites a key with more receipts of retries than it keeps itself', async () => {
+  it('reads and overwrites a key with many receipts of retries', async () => {
     const retry = (id: string, body: string) =>
       ask(id, 'kv/named/busy?w=all', {
         method: 'PUT',
@@ -147,7 +147,7 @@ describe('a cluster whose upgrade to the release before is unfinished', () => {
   let cluster: RealCluster;
   beforeAll(async () => {
     cluster = await RealCluster.create({ name: 'rig', timeouts: { drainNotice: '0ms' } });
-    execFileSync('tar', ['-xzf', new Map(releasedData()).get('0.10.0') ?? '', '-C', cluster.folder]);
+    execFileSync('tar', ['-xzf', new Map(releasedData()).get('0.11.0') ?? '', '-C', cluster.folder]);
     await cluster.start(['n1', 'n2'], released);
   });
   afterAll(() => cluster.remove());
@@ -162,7 +162,7 @@ describe('a cluster whose upgrade to the release before is unfinished', () => {
     expect(await drawn(['n1', 'a'], ['n2', 'b'], ['n1', 'a'])).toEqual([1, 2, 1]);
     await cluster.kill(['n1'], 'SIGTERM');
     const early = cluster.launch('n1');
-    await cluster.says(early, /coordinates no writes yet: n3 last ran a release before 0\.11\.0/);
+    await cluster.says(early, /coordinates no writes yet: n3 last ran a release before 0\.12\.0/);
 
     await cluster.start(['n3'], released);
     await cluster.says(early, /^ready n1 /m);

@@ -56,11 +56,10 @@ it('concurrent purchases through all nodes spend exactly the gold, and each sees
 });
 
 it.each([
-  ['a hedge finds it applied, or its ballot is preempted', 150, undefined],
-  ['its proposer has missed more writes than it can look up', 900, undefined],
-  ['a node has the previous release', 150, 'n5'],
-])('each patch returns its own value, although %s', async (_, pauseMs, older) => {
-  const { cluster, write, stranger } = await start(older);
+  ['a hedge finds it applied, or its ballot is preempted', 150],
+  ['its proposer has missed more writes than it can look up', 900],
+])('each patch returns its own value, although %s', async (_, pauseMs) => {
+  const { cluster, write, stranger } = await start();
   await write(put('k', player(0)));
   const { api } = cluster.node(stranger);
   const shown: string[] = [];

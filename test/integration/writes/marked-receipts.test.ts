@@ -3,7 +3,6 @@ import { describe, expect, it } from 'vitest';
 import { decodeContainer } from '../../../src/core/causality/container.ts';
 import { objectKey, partition } from '../../../src/core/ids.ts';
 import { headWithReceipts } from '../../../src/core/versions/version.ts';
-import { OWN_VERSIONS } from '../../../src/platform/rpc/transport/handshake.ts';
 import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { backupOf, restoreFolders } from '../../support/backups.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
@@ -12,13 +11,11 @@ import { METHOD } from '../../support/methods.ts';
 import { errorOf, get, put, remove, valuesOf } from '../../support/requests.ts';
 
 const COPYING: readonly unknown[] = [METHOD.sync, METHOD.unchanged, METHOD.missing, METHOD.compare, METHOD.replicate];
-const PREVIOUS = { ...OWN_VERSIONS, latest: OWN_VERSIONS.least };
 const times = (count: number) => Array.from({ length: count }, (_, i) => i);
 
 /** Five nodes. `stalled`, `other` and `third` own the key, and `outsider` forwards to `stalled` first. */
-async function start({ isMixed = false } = {}) {
+async function start() {
   const cluster = new InProcessCluster({ nodes: 5, partitions: 1, zones: 5 });
-  if (isMixed) cluster.versions.set('n5', PREVIOUS);
   await cluster.start();
   await cluster.pass(1500);
   const [stalled = '', other = '', third = '', outsider = ''] = cluster.node('n1').api.ringOf('b', 'k').preferenceList;
@@ -171,31 +168,4 @@ it('hedges never push out the retry of a client', async () => {
   ).toHaveLength(1 + 64);
   await write(other, keyed('retried', 0));
   expect(await read()).toEqual(['69']);
-});
-
-it('a key keeps eight marks, and hedges have none, until no member runs the previous release', async () => {
-  const { cluster, other, write, keyed, hedge, heal, receiptsAt } = await start({ isMixed: true });
-  await hedge();
-  expect(
-    receiptsAt(other)
-      .flat()
-      .map(({ isRetry }) => isRetry),
-  ).toEqual([false]);
-  await heal();
-  const retriesKeptAfter = async (round: string) => {
-    for (const i of times(20)) await write(other, keyed(`${round} ${i}`, 500, { w: 'all' }));
-    return receiptsAt(other).map((all) => all.filter(({ isRetry }) => isRetry).length);
-  };
-  const restart = async () => {
-    await cluster.stop('n5');
-    await cluster.start(['n5']);
-    await cluster.pass(1000);
-  };
-  expect(await retriesKeptAfter('mixed')).toEqual([1 + 8]);
-  cluster.versions.delete('n5');
-  await restart();
-  expect(await retriesKeptAfter('upgraded')).toEqual([1 + 8 + 20]);
-  cluster.versions.set('n5', PREVIOUS);
-  await restart();
-  expect(await retriesKeptAfter('downgraded')).toEqual([1 + 8]);
 });

@@ -132,9 +132,8 @@ class ReadsOfKey {
       const isTwice = siblings.filter((other) => other.value === value).length > 1;
       this.simulation.tally.judged('siblings');
       if (isTwice) {
-        const { history, plan } = this.simulation;
-        const isUpgrading = plan.shape.upgraded !== undefined;
-        const isForgotten = history.mayBeForgotten(Number(value), request.completedMs ?? Infinity, isUpgrading);
+        const { history } = this.simulation;
+        const isForgotten = history.mayBeForgotten(Number(value), request.completedMs ?? Infinity);
         this.report(
           'twice',
           request,

@@ -121,15 +121,8 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a key keeps only eight marked receipts',
     file: 'core/idempotency/receipts.js',
-    find: '? MARKED_KEPT : RECEIPTS_KEPT',
-    replace: '? RECEIPTS_KEPT : RECEIPTS_KEPT',
-    ...MARKS,
-  },
-  {
-    name: 'a key keeps many marked receipts beside the previous release',
-    file: 'core/idempotency/receipts.js',
-    find: 'oldestProtocol >= FIRST_WITH_MANY_MARKS',
-    replace: 'true',
+    find: 'MARKED_KEPT = 64',
+    replace: 'MARKED_KEPT = 8',
     ...MARKS,
   },
   {
@@ -137,13 +130,6 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
     file: 'replication/coordinator/write/write-machine.js',
     find: 'if (this.isOwnRetry)',
     replace: 'if (false)',
-    ...MARKS,
-  },
-  {
-    name: 'the hedge of a forwarded put has a mark beside the previous release',
-    file: 'replication/coordinator/write/write-machine.js',
-    find: 'this.task.view.oldestProtocol < FIRST_WITH_MANY_MARKS',
-    replace: 'false',
     ...MARKS,
   },
   {
@@ -164,8 +150,8 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
     name: 'in a simulation, a key keeps only eight marked receipts',
     rule: 'retries-stay-remembered',
     file: 'core/idempotency/receipts.js',
-    find: '? MARKED_KEPT : RECEIPTS_KEPT',
-    replace: '? RECEIPTS_KEPT : RECEIPTS_KEPT',
+    find: 'MARKED_KEPT = 64',
+    replace: 'MARKED_KEPT = 8',
     checkers: ['back', 'lost', 'empty', 'racing puts'],
     ...SIMULATED,
   },

@@ -105,8 +105,6 @@ const IS_FLUSHED = 1;
 const IS_CANCELLED = 2;
 /** A patch has met a large value. */
 const IS_LARGE = 4;
-/** The first protocol version with {@link UNDECIDED_PATCH} and {@link IS_LARGE}. */
-const FIRST_WITH_PATCH_REPLIES = 23;
 
 const IS_WRITE = 1;
 const IS_DELETE = 2;
@@ -225,7 +223,7 @@ function countIn(source: ByteReader): number {
 
 function writeProposerReply(out: ByteWriter, view: MembershipView, outcome: ProposerReply, task: ForwardedTask): void {
   const { write, withValue } = task;
-  const isPatchReply = isPatchWrite(write) && view.oldestProtocol >= FIRST_WITH_PATCH_REPLIES;
+  const isPatchReply = isPatchWrite(write);
   if ('proposed' in outcome) {
     const { dot, reply, version } = outcome.proposed;
     const hasVersion = version !== undefined && withValue && isPatchReply;

@@ -2,7 +2,6 @@ import type { DotSet } from '../../../core/causality/dot-set.ts';
 import { NO_TIMESTAMP } from '../../../core/causality/timestamp.ts';
 import type { KeySummary } from '../../../core/contexts/key-summary.ts';
 import { forwardedName, isForwardedName } from '../../../core/idempotency/forwarded-name.ts';
-import { FIRST_WITH_MANY_MARKS } from '../../../core/idempotency/receipts.ts';
 import type { NodeId } from '../../../core/ids.ts';
 import { invariant } from '../../../core/invariant.ts';
 import { requiredBy } from '../../../core/quorum/quorum-spec.ts';
@@ -337,11 +336,10 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
 
   /**
    * Whether the next copy of a put that this node has named is a hedge or failover after a copy that may be stored. Its
-   * receipt then gets a mark (rule retries-stay-remembered). An earlier release would count that against clients' retries.
+   * receipt then gets a mark (rule retries-stay-remembered).
    */
   private get isOwnRetry(): boolean {
-    if (!this.attempts.mayHaveStored || this.task.view.oldestProtocol < FIRST_WITH_MANY_MARKS) return false;
-    return isForwardedName(this.write.idempotencyKey ?? '');
+    return this.attempts.mayHaveStored && isForwardedName(this.write.idempotencyKey ?? '');
   }
 
   /** Whether several coordinators may get the write. */

@@ -13,7 +13,7 @@ import { upgradeObstacle } from './skipped-release.ts';
 const FORMAT = { format: 5, readFrom: '0.6.0' } as const;
 /** The format of a folder whose node may write: see {@link DataFolder.raiseFormat}. */
 const WRITABLE_FORMAT = { format: 8, readFrom: '0.11.0' } as const;
-/** The formats that messages announce. The previous release has 6 or 7 until all members have started with it. */
+/** The formats that messages announce. A node of the previous release keeps 6 or 7 until it may write. */
 const ANNOUNCED_FORMATS = [
   { format: 6, readFrom: '0.8.0' },
   { format: 7, readFrom: '0.10.0' },

@@ -16,7 +16,6 @@ export interface KeyFactsDeps {
   readonly writingActor: (partition: Partition) => Actor | undefined;
   /** The wall clock that most nodes agree on. */
   readonly nowMs: () => number;
-  readonly markedQuota: () => number;
 }
 
 interface Replica extends Pick<OwnerFacts, 'causalClock' | 'lastOwnCounter'> {
@@ -45,10 +44,6 @@ export class KeyFacts implements OwnerFacts {
 
   nowMs(): number {
     return this.deps.nowMs();
-  }
-
-  markedQuota(): number {
-    return this.deps.markedQuota();
   }
 
   safeActor(): Actor | undefined {

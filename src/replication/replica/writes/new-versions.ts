@@ -27,8 +27,6 @@ import { touchValues } from './touch-values.ts';
 export interface NewVersionsDeps extends CrdtOperationsDeps {
   readonly hlc: Pick<HybridClock, 'next' | 'observe' | 'reserve'>;
   readonly checksum32: (bytes: Uint8Array) => number;
-  /** How many marked receipts of each sort a write inherits. */
-  readonly markedQuota: () => number;
   /** Omits the inherited receipts of forwarded puts and retries of which this owner has applied every copy. */
   readonly withoutSpent?: (partition: Partition, receipts: readonly EncodedReceipt[]) => readonly EncodedReceipt[];
 }
@@ -89,7 +87,7 @@ export class NewVersions {
     timestamp: Timestamp,
     owned: Partition | undefined,
   ): Uint8Array | undefined {
-    const { nowMs, lwwUntil, markedQuota, withoutSpent } = this.deps;
+    const { nowMs, lwwUntil, withoutSpent } = this.deps;
     const { key, change, ttlMs, rank, majorityZone } = write;
     const isLww = lwwUntil(key) === LWW_FOREVER;
     // LWW losers leave their receipts in tombstones, which go once a later write has those. The receipt of a value is
@@ -97,7 +95,7 @@ export class NewVersions {
     const replaced = before.siblings.filter(
       (one) => hasDot(covered, one.dot) || (isLww && headOf(one.version).isTombstone),
     );
-    const all = inheritedReceipts(write, replaced, covered, timestamp, markedQuota());
+    const all = inheritedReceipts(write, replaced, covered, timestamp);
     // A sibling that stays may be another copy of a put that the client has read. Only the receipt makes it lose.
     const mayDrop = owned !== undefined && replaced.length === before.siblings.length;
     const inherited = mayDrop && withoutSpent !== undefined ? withoutSpent(owned, all) : all;
@@ -170,13 +168,12 @@ function inheritedReceipts(
   replaced: readonly Sibling[],
   covered: DotSet,
   timestamp: Timestamp,
-  markedQuota: number,
 ): readonly EncodedReceipt[] {
   // Legacy: older contexts have receipts without timestamps. This can go with those in `readFacts`.
   const seen = receipts
     ?.filter((one) => hasDot(covered, one.dot))
     .map((one) => (one.hasTimestamp ? one : withTimestamp(one, timestamp)));
-  return receiptsOf(replaced, seen, markedQuota);
+  return receiptsOf(replaced, seen);
 }
 
 /** What an LWW put without a context replaces: not all siblings, since later writes may have arrived before it. */
