@@ -20,7 +20,9 @@ export interface ClientOptions {
   /**
    * Batches the gets, puts, deletes, and changes of sets and maps that are made in one event-loop tick: for a process
    * with many concurrent calls. Calls for one key, batched or not, then take effect in the order in which they were
-   * made, unless they commute, or an `update` has an async function. Default false.
+   * made, unless they commute, or an `update` has an async function. Additions and unbounded increments may also pass
+   * earlier reads. A waiting call fails unsent once no earlier call of its key has ended for its `timeoutMs`, or at
+   * `deadlineMs`. Default false.
    */
   readonly batch?: boolean | undefined;
   /**

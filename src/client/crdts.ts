@@ -3,7 +3,7 @@ import type { CrdtType } from '../core/versions/version.ts';
 import { checkCall, type KeepTtlOption, type PutOptions, type ReadOptions } from './call-options.ts';
 import { badArgument, badOption, ClientError } from './client-error.ts';
 import { isConditional } from './conditions.ts';
-import type { TurnKind } from './key-order.ts';
+import type { TurnKind } from './key-line.ts';
 import { fieldsOf } from './requests/response.ts';
 import type { ReadResult } from './results.ts';
 import { encodeValue } from './stored-value.ts';

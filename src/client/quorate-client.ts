@@ -36,7 +36,8 @@ import { ClusterAdmin } from './cluster-admin.ts';
 import { Collection } from './collection.ts';
 import { isConditional, optionsFor } from './conditions.ts';
 import { Counter, FieldMap, handleName, type MergedKey, TextSet, turnOfOperation } from './crdts.ts';
-import { KeyOrder, type TurnKind } from './key-order.ts';
+import type { TurnKind } from './key-line.ts';
+import { KeyOrder } from './key-order.ts';
 import {
   type BatchItem,
   type BatchResult,
@@ -48,6 +49,7 @@ import {
   updateItem,
 } from './many-keys/batch.ts';
 import { BatchSender } from './many-keys/batch-sender.ts';
+import { readInBatch, writeInBatch } from './many-keys/batched-calls.ts';
 import { CallBatcher } from './many-keys/call-batcher.ts';
 import { changeFeed } from './many-keys/change-feed.ts';
 import {
@@ -62,7 +64,7 @@ import {
 import { PrefixDeletion } from './many-keys/prefix-deletion.ts';
 import { linesInOrder, type ScannedPage, scan } from './many-keys/scan.ts';
 import { type ChangeFeed, startFeed } from './many-keys/start-feed.ts';
-import { bucketPath, checkBucketAndKey, collectionPath, keyOfPath, objectPath, typePath } from './object-path.ts';
+import { bucketPath, collectionPath, keyOfPath, objectPath, typePath } from './object-path.ts';
 import {
   type MergePatch,
   type PatchOperation,
@@ -136,7 +138,7 @@ export class QuorateClient extends ClusterAdmin {
     this.batches = new BatchSender(this.calls, transport, this.router);
     this.batcher = new CallBatcher(this.batches.send.bind(this.batches), deadlineMs, this.nodeOf.bind(this));
     this.isBatching = Boolean(batch);
-    this.keyOrder = new KeyOrder(this.isBatching, deadlineMs);
+    this.keyOrder = new KeyOrder(this.isBatching, deadlineMs, this.batcher);
   }
 
   /**
@@ -147,19 +149,9 @@ export class QuorateClient extends ClusterAdmin {
    */
   async get(bucket: string, key: string, options: ReadOptions = {}): Promise<ReadResult> {
     checkCall(options, 'read');
-    const turn = options.dot === undefined ? 'batched' : 'read';
-    return this.keyOrder.run(bucket, [key], turn, options, (call) => this.read(bucket, key, call));
-  }
-
-  private async read(bucket: string, key: string, options: ReadOptions): Promise<ReadResult> {
-    const { r, pr, sloppy, timeoutMs, signal } = options;
-    const alone = (): Promise<ReadResult> => this.getAlone(targetOf(bucket, key), options);
-    if (!this.isBatching || options.dot !== undefined) return alone();
-    checkBucketAndKey(bucket, key);
-    const item = { op: 'get', key } as const;
-    const result = await this.batcher.add({ bucket, item, options: { r, pr, sloppy, timeoutMs, signal }, alone });
-    if (result.kind === 'written') throw new TypeError('a read was answered as a write');
-    return result;
+    const alone = (call: ReadOptions) => this.getAlone(targetOf(bucket, key), call);
+    if (this.isBatching && options.dot === undefined) return readInBatch(this.keyOrder, bucket, key, options, alone);
+    return this.keyOrder.run(bucket, [key], 'read', options, alone);
   }
 
   private async getAlone({ path, bucket, key }: KeyTarget, options: ReadOptions): Promise<ReadResult> {
@@ -177,13 +169,11 @@ export class QuorateClient extends ClusterAdmin {
   async put(bucket: string, key: string, value: StoredValue, options: PutOptions = {}): Promise<WriteResult> {
     checkCall(options, 'write');
     const encoded = encodeValue(value);
-    return this.writeInTurn(bucket, key, optionsFor(`${bucket}/${key}`, options), (call) => {
-      const alone = async (): Promise<WriteResult> =>
-        writeResult(await this.calls.write('PUT', targetOf(bucket, key), call, encoded));
-      if (this.isAlone(call)) return alone();
-      const item = hasBytes(encoded) ? putItem(key, encoded, call) : ({ op: 'put', key } as const);
-      return this.batchWrite(bucket, item, call, alone);
-    });
+    const itemOf = (call: SentOptions): SentItem =>
+      hasBytes(encoded) ? putItem(key, encoded, call) : { op: 'put', key };
+    const alone = async (call: SentOptions) =>
+      writeResult(await this.calls.write('PUT', targetOf(bucket, key), call, encoded));
+    return this.writeInTurn(bucket, key, optionsFor(`${bucket}/${key}`, options), itemOf, alone);
   }
 
   /**
@@ -206,11 +196,12 @@ export class QuorateClient extends ClusterAdmin {
    */
   async delete(bucket: string, key: string, options: DeleteOptions = {}): Promise<WriteResult> {
     checkCall(options, 'write');
-    return this.writeInTurn(bucket, key, options, (call) => {
-      const alone = async (): Promise<WriteResult> =>
-        writeResult(await this.calls.write('DELETE', targetOf(bucket, key), call));
-      return this.isAlone(call) ? alone() : this.batchWrite(bucket, deleteItem(key, call), call, alone);
-    });
+    const alone = (call: SentOptions) => this.deleteAlone(bucket, key, call);
+    return this.writeInTurn(bucket, key, options, (call) => deleteItem(key, call), alone);
+  }
+
+  private async deleteAlone(bucket: string, key: string, options: SentOptions): Promise<WriteResult> {
+    return writeResult(await this.calls.write('DELETE', targetOf(bucket, key), options));
   }
 
   /**
@@ -299,7 +290,8 @@ export class QuorateClient extends ClusterAdmin {
   async update(bucket: string, key: string, next: UpdateFunction, options: UpdateOptions = {}): Promise<ReadResult> {
     checkCall(options, 'update');
     return this.keyOrder.run(bucket, [key], 'exclusive', options, (call, admitLaterCalls) => {
-      const read = () => this.read(bucket, key, { ...call, dot: undefined });
+      const alone = (sent: ReadOptions) => this.getAlone(targetOf(bucket, key), { ...sent, dot: undefined });
+      const read = () => (this.isBatching ? readInBatch(this.batcher, bucket, key, call, alone) : alone(call));
       const write = updateWriter(this.calls, targetOf(bucket, key), call);
       const { signal, attempts } = call;
       return updateKey(next, { read, write, admitLaterCalls, signal, attempts }, this.updates, `${bucket}/${key}`);
@@ -364,7 +356,9 @@ export class QuorateClient extends ClusterAdmin {
           // Writes in a batch return no value.
           if (returnsValue || this.isAlone(name)) return alone(name);
           const call = { ...callOptions, ...name };
-          const written = await this.batchWrite(bucket, updateItem(key, sent, call), call, () => alone(name));
+          const written = await writeInBatch(this.batcher, bucket, updateItem(key, sent, call), call, () =>
+            alone(name),
+          );
           return withoutContent({ kind: 'missing', ...written }, path);
         };
         const isKeyed = (options.idempotencyKey ?? undefined) !== undefined;
@@ -386,10 +380,15 @@ export class QuorateClient extends ClusterAdmin {
     bucket: string,
     key: string,
     options: PutOptions,
-    send: (options: SentOptions) => Promise<WriteResult>,
+    itemOf: (options: SentOptions) => SentItem,
+    alone: (options: SentOptions) => Promise<WriteResult>,
   ): Promise<WriteResult> {
-    const turn = this.isRetried(options) ? 'exclusive' : 'batched';
-    return this.keyOrder.run(bucket, [key], turn, options, (call) => this.withRetries(call, send));
+    if (this.isBatching && !this.isRetried(options))
+      return writeInBatch(this.keyOrder, bucket, itemOf(options), options, alone);
+    // A retry would follow the later calls in its batch, so those wait until this write has ended.
+    const send = (call: SentOptions) =>
+      this.isAlone(call) ? alone(call) : writeInBatch(this.batcher, bucket, itemOf(call), call, alone);
+    return this.keyOrder.run(bucket, [key], 'exclusive', options, (call) => this.withRetries(call, send));
   }
 
   private isRetried(options: PutOptions): boolean {
@@ -406,19 +405,6 @@ export class QuorateClient extends ClusterAdmin {
   private withRetries<Result>(options: PutOptions, send: (options: SentOptions) => Promise<Result>): Promise<Result> {
     if (!this.isRetried(options)) return send(options);
     return writeOnce((name) => send({ ...options, ...name }), options.idempotencyKey);
-  }
-
-  private async batchWrite(
-    bucket: string,
-    item: SentItem,
-    { w, pw, sloppy, timeoutMs, signal, isFirstAttempt }: SentOptions,
-    alone: () => Promise<WriteResult>,
-  ): Promise<WriteResult> {
-    checkBucketAndKey(bucket, item.key);
-    const options = { w, pw, sloppy, timeoutMs, signal, ...(isFirstAttempt !== undefined && { isFirstAttempt }) };
-    const written = async () => ({ kind: 'written', ...(await alone()) }) as const;
-    const { kind: _, ...result } = await this.batcher.add({ bucket, item, options, alone: written });
-    return result;
   }
 
   /**
@@ -550,11 +536,8 @@ export class QuorateClient extends ClusterAdmin {
     // An empty prefix is more likely an empty variable.
     if (typeof prefix !== 'string' || prefix === '')
       throw badOption('prefix: expected text that is not empty. To delete all keys, use bucket(name).delete()');
-    const remove = (key: string, call: DeleteOptions): Promise<WriteResult> => {
-      const alone = async () => writeResult(await this.calls.write('DELETE', targetOf(bucket, key), call));
-      const send = () => this.batchWrite(bucket, deleteItem(key, call), call, alone);
-      return this.keyOrder.run(bucket, [key], 'batched', call, send);
-    };
+    const remove = (key: string, call: DeleteOptions): Promise<WriteResult> =>
+      writeInBatch(this.keyOrder, bucket, deleteItem(key, call), call, (sent) => this.deleteAlone(bucket, key, sent));
     const calls = { scan: (range: ScanOptions) => this.scanUntil(options.signal, bucket, range), delete: remove };
     return new PrefixDeletion(calls, prefix, options).run();
   }

@@ -131,29 +131,29 @@ it('calls whose keys have different nodes go out in different batches, and those
   ]);
 });
 
-it('a call does not overtake an earlier one by following an aborted one', async () => {
-  const batcher = new CallBatcher(async () => [], 60_000);
-  const ended: string[] = [];
-  const call = (name: string, options: BatchOptions, wait?: Promise<void>) => {
-    const alone = async () => {
-      await wait;
-      ended.push(name);
-      return WRITTEN;
-    };
-    return batcher.add({ bucket: 'b', item: { op: 'delete', key: 'k' }, options, alone });
-  };
-  let release = (): void => {};
-  const slow = call(
-    'slow',
-    { w: 1 },
-    new Promise((resolve) => {
-      release = resolve;
-    }),
-  );
-  await call('aborted', { w: 2, signal: AbortSignal.abort() });
-  const last = call('last', { w: 3 });
-  await new Promise((resolve) => setImmediate(resolve));
-  release();
-  await Promise.all([slow, last]);
-  expect(ended).toEqual(['aborted', 'slow', 'last']);
+it('calls of one key are sent again together, unless a later one has been served', async () => {
+  const refused: FailedResult = { kind: 'failed', error: failed('quorum-impossible', 503, { outcome: 'not_applied' }) };
+  const refusingFirst = (count: number) =>
+    gathering(
+      (items, _options, { length }) =>
+        (item) =>
+          length === 1 && items.indexOf(item) < count ? refused : WRITTEN,
+    );
+  const all = refusingFirst(3);
+  expect(await errorsOf([all.put('k'), all.call('get', 'k'), all.put('k')])).toEqual([]);
+  expect(all.sizes).toEqual([3, 3]);
+  const reads = refusingFirst(1);
+  expect(await errorsOf([reads.call('get', 'k'), reads.call('get', 'k')])).toEqual([]);
+  const write = refusingFirst(1);
+  expect(await errorsOf([write.put('k'), write.call('get', 'k')])).toEqual(['quorum-impossible']);
+  const read = refusingFirst(1);
+  expect(await errorsOf([read.call('get', 'k'), read.put('k')])).toEqual(['quorum-impossible']);
+});
+
+it('a read whose answer was lost is not sent again after a later write of its key', async () => {
+  const { sizes, call, put } = gathering(() => {
+    throw failed('no-answer', 0, { outcome: 'unknown' });
+  });
+  expect(await errorsOf([call('get', 'k'), put('k')])).toEqual(['no-answer', 'no-answer']);
+  expect(sizes).toEqual([2]);
 });

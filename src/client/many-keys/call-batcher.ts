@@ -3,12 +3,11 @@ import { setImmediate } from 'node:timers';
 import { setTimeout } from 'node:timers/promises';
 import type { BatchOptions } from '../call-options.ts';
 import { ClientError } from '../client-error.ts';
-import { whenAborted } from '../requests/deadline.ts';
 import { isTimeout, NODE_FAILED } from '../requests/round.ts';
 import type { ReadResult, WrittenResult } from '../results.ts';
 import type { FailedResult, SentItem } from './batch.ts';
 
-type Success = ReadResult | WrittenResult;
+export type BatchedResult = ReadResult | WrittenResult;
 
 export interface SentBatchOptions extends BatchOptions {
   /** Whether all writes with an `Idempotency-Key` are first attempts. One header says so for the whole batch. */
@@ -20,14 +19,14 @@ export interface BatchedCall {
   readonly item: SentItem;
   /** The options of a read, with `r` and `pr`, or of a write, with `w` and `pw`. */
   readonly options: SentBatchOptions;
-  alone(): Promise<Success>;
+  alone(): Promise<BatchedResult>;
 }
 
 export type SendBatch = (
   bucket: string,
   items: readonly SentItem[],
   options: SentBatchOptions,
-) => Promise<readonly (Success | FailedResult)[]>;
+) => Promise<readonly (BatchedResult | FailedResult)[]>;
 
 const CALLS_MAX = 1000;
 const BYTES_MAX = 4 * 1024 * 1024;
@@ -37,38 +36,29 @@ const PAUSE_MS = 400;
 
 interface Waiting {
   readonly call: BatchedCall;
-  readonly keyId: string;
-  readonly resolve: (result: Success) => void;
+  readonly resolve: (result: BatchedResult) => void;
   readonly reject: (error: unknown) => void;
 }
 
-interface Group {
-  /** Groups wait only for those with a smaller number. */
-  readonly number: number;
+export interface Batch {
   readonly bucket: string;
   /** The preferred owner of these keys, if it is known. */
   readonly node: string | undefined;
   readonly options: SentBatchOptions;
   readonly calls: Waiting[];
   bytes: number;
-  /** Groups that must complete first, since they share a key with this one. */
-  readonly after: Set<Promise<void>>;
-  readonly done: Promise<void>;
-  readonly end: () => void;
+  isOpen: boolean;
 }
 
 /**
- * Batches the calls of one event-loop tick, with one batch for each preferred owner of their keys. Calls for one
- * key run in the order in which they were made, even in different batches.
+ * Batches the calls of one event-loop tick, with one batch for each preferred owner of their keys. Within a batch, the
+ * calls for one key keep their order. Batches are sent concurrently: `KeyOrder` holds back a call that must wait.
  *
  * Each call ends as it would have ended alone. Those that a node could not serve are retried together, and only invalid
  * ones are sent alone: otherwise an overloaded cluster would get a thousand requests for one that it has rejected.
  */
 export class CallBatcher {
-  private open: Group[] = [];
-  private groups = 0;
-  /** By bucket and key: the latest group with an incomplete call for it. */
-  private readonly latest = new Map<string, Group>();
+  private readonly open: Batch[] = [];
 
   /** `deadlineMs`: for calls without `timeoutMs`. */
   constructor(
@@ -77,62 +67,45 @@ export class CallBatcher {
     private readonly nodeOf: (bucket: string, key: string) => string | undefined = () => undefined,
   ) {}
 
-  add(call: BatchedCall): Promise<Success> {
-    const keyId = `${call.bucket}/${call.item.key}`;
-    const before = this.latest.get(keyId);
-    // A put whose bytes are read later is sent alone.
-    const { op, value } = call.item;
-    const bytes = value?.length ?? (op === 'put' ? Number.POSITIVE_INFINITY : 0);
-    const node = this.nodeOf(call.bucket, call.item.key);
-    const mayTake = (one: Group): boolean =>
-      one.number >= (before?.number ?? 0) && one.node === node && hasCapacity(one, bytes) && fits(one, call);
-    const group = this.open.findLast(mayTake) ?? this.openGroup(call.bucket, node);
-    if (before !== undefined && before !== group) group.after.add(before.done);
-    this.latest.set(keyId, group);
-    Object.assign(group.options, call.options);
-    group.bytes += bytes;
-    return new Promise((resolve, reject) => group.calls.push({ call, keyId, resolve, reject }));
+  /** `batch`: what {@link batchFor} has just returned for the call. */
+  add(call: BatchedCall, batch = this.batchFor(call)): Promise<BatchedResult> {
+    Object.assign(batch.options, call.options);
+    batch.bytes += sizeOf(call);
+    return new Promise((resolve, reject) => batch.calls.push({ call, resolve, reject }));
   }
 
-  private openGroup(bucket: string, node: string | undefined): Group {
-    let end = (): void => {};
-    const done = new Promise<void>((resolve) => {
-      end = resolve;
-    });
-    const number = ++this.groups;
-    const group: Group = { number, bucket, node, options: {}, calls: [], bytes: 0, after: new Set(), done, end };
+  /** An open batch that accepts the call, or a new one. */
+  batchFor(call: BatchedCall, preferred?: Batch): Batch {
+    const node = this.nodeOf(call.bucket, call.item.key);
+    if (preferred !== undefined && this.accepts(preferred, call, node)) return preferred;
+    return this.open.findLast((one) => this.accepts(one, call, node)) ?? this.openBatch(call.bucket, node);
+  }
+
+  accepts(batch: Batch, call: BatchedCall, node = this.nodeOf(call.bucket, call.item.key)): boolean {
+    return batch.isOpen && batch.node === node && hasCapacity(batch, sizeOf(call)) && fits(batch, call);
+  }
+
+  private openBatch(bucket: string, node: string | undefined): Batch {
+    const batch: Batch = { bucket, node, options: {}, calls: [], bytes: 0, isOpen: true };
     // Runs after this event-loop tick and all of its microtasks.
     if (this.open.length === 0) setImmediate(() => this.close());
-    this.open.push(group);
-    return group;
+    this.open.push(batch);
+    return batch;
   }
 
   private close(): void {
-    for (const group of this.open.splice(0)) void this.run(group);
-  }
-
-  /** Never rejects. */
-  private async run(group: Group): Promise<void> {
-    await new Promise<void>((resolve) => {
-      // An aborted group sends nothing, so it need not wait for the groups before it.
-      const ignoreSignal = whenAborted(group.options.signal, resolve);
-      void Promise.all(group.after)
-        .then(() => resolve())
-        .finally(ignoreSignal);
-    });
-    await this.sendBatched(group.calls, group);
-    // Later groups wait only for this one, so even an aborted one must not end before those that it follows.
-    await Promise.all(group.after);
-    for (const { keyId } of group.calls) if (this.latest.get(keyId) === group) this.latest.delete(keyId);
-    group.end();
+    for (const batch of this.open.splice(0)) {
+      batch.isOpen = false;
+      void this.sendBatched(batch.calls, batch);
+    }
   }
 
   /** Never rejects. `invalidCount`: how often something in the batch was invalid. */
-  private async sendBatched(calls: readonly Waiting[], group: Group, invalidCount = 0): Promise<void> {
-    const endMs = performance.now() + (group.options.timeoutMs ?? this.deadlineMs);
+  private async sendBatched(calls: readonly Waiting[], batch: Batch, invalidCount = 0): Promise<void> {
+    const endMs = performance.now() + (batch.options.timeoutMs ?? this.deadlineMs);
     let left = calls;
     for (let failures = 0; left.length > 1; ) {
-      const again = await this.attempt(left, group, invalidCount);
+      const again = await this.attempt(left, batch, invalidCount);
       failures = again.length < left.length ? 0 : failures + 1;
       const isLast = failures === ATTEMPTS_MAX || performance.now() > endMs;
       for (const { waiting, error } of again) if (isLast) waiting.reject(error);
@@ -143,32 +116,34 @@ export class CallBatcher {
   }
 
   /** Returns those that can be retried, with their errors. */
-  private async attempt(calls: readonly Waiting[], group: Group, invalidCount: number): Promise<readonly Retry[]> {
-    let results: readonly (Success | FailedResult)[];
+  private async attempt(calls: readonly Waiting[], batch: Batch, invalidCount: number): Promise<readonly Retry[]> {
+    let results: readonly (BatchedResult | FailedResult)[];
     try {
       const items = calls.map(({ call }) => call.item);
-      results = await this.send(group.bucket, items, optionsOf(calls, group));
+      results = await this.send(batch.bucket, items, optionsOf(calls, batch));
     } catch (error) {
-      await this.batchFailed(calls, group, invalidCount, error);
+      await this.batchFailed(calls, batch, invalidCount, error);
       return [];
     }
     const hasWrites = calls.some(({ call }) => call.item.op !== 'get');
-    const last = new Map(calls.map((waiting) => [waiting.call.item.key, waiting]));
-    return calls.flatMap((waiting, index) => {
+    const errors = new Map<Waiting, ClientError>();
+    for (const [index, waiting] of calls.entries()) {
       const result = results[index];
-      if (result === undefined) return [];
-      if (result.kind !== 'failed') waiting.resolve(result);
-      // A retry after a later write of the same key would undo that.
-      else if (last.get(waiting.call.item.key) !== waiting || !mayRetry(waiting.call, result.error, hasWrites))
-        waiting.reject(result.error);
-      else return [{ waiting, error: result.error }];
-      return [];
+      if (result?.kind === 'failed') errors.set(waiting, result.error);
+      else if (result !== undefined) waiting.resolve(result);
+    }
+    if (errors.size === 0) return [];
+    const retried = retriedInOrder(calls, (waiting) => {
+      const error = errors.get(waiting);
+      return error !== undefined && mayRetry(waiting.call, error, hasWrites);
     });
+    for (const [waiting, error] of errors) if (!retried.has(waiting)) waiting.reject(error);
+    return [...errors].flatMap(([waiting, error]) => (retried.has(waiting) ? [{ waiting, error }] : []));
   }
 
   private async batchFailed(
     calls: readonly Waiting[],
-    group: Group,
+    batch: Batch,
     invalidCount: number,
     error: unknown,
   ): Promise<void> {
@@ -181,16 +156,18 @@ export class CallBatcher {
         ? [calls.length >> 1, calls.length >> 1]
         : [Number(invalid), Number(invalid) + 2 ** invalidCount];
     if (invalid !== undefined || status === 413) {
-      await this.sendBatched(calls.slice(0, from), group, invalidCount);
+      await this.sendBatched(calls.slice(0, from), batch, invalidCount);
       await sendAlone(calls.slice(from, to));
-      return this.sendBatched(calls.slice(to), group, invalidCount + 1);
+      return this.sendBatched(calls.slice(to), batch, invalidCount + 1);
     }
     // The parameters of reads do not affect writes, and the reverse. And reads can be retried after a lost response.
     const wrong = status === 400 ? /^p?([rw]): /.exec(detail)?.[1] : undefined;
     const isRetried = ({ call }: Waiting): boolean =>
       call.item.op === 'get' ? wrong === 'w' || outcome === 'unknown' : wrong === 'r';
-    for (const waiting of calls) if (!isRetried(waiting)) waiting.reject(error);
-    await this.sendBatched(calls.filter(isRetried), group);
+    // A node that rejects a parameter has run no item, so no retry can be out of order.
+    const retried = wrong === undefined ? retriedInOrder(calls, isRetried) : new Set(calls.filter(isRetried));
+    for (const waiting of calls) if (!retried.has(waiting)) waiting.reject(error);
+    await this.sendBatched([...retried], batch);
   }
 }
 
@@ -200,6 +177,22 @@ interface Retry {
 }
 
 const NO_PROBLEM = { status: undefined, outcome: undefined, detail: '' };
+
+/**
+ * The calls that may be retried, except those whose retry would follow a later call of their key: a write would undo
+ * that call, and a read would see it. Reads commute, and an `update` item only follows calls that it may pass.
+ */
+function retriedInOrder(calls: readonly Waiting[], isRetryable: (waiting: Waiting) => boolean): ReadonlySet<Waiting> {
+  const [read, written] = [new Set<string>(), new Set<string>()];
+  const retried: Waiting[] = [];
+  for (const waiting of calls.toReversed()) {
+    const { op, key } = waiting.call.item;
+    const isOvertaken = written.has(key) || (op !== 'get' && read.has(key));
+    if (!isOvertaken && isRetryable(waiting)) retried.push(waiting);
+    else if (op !== 'update') (op === 'get' ? read : written).add(key);
+  }
+  return new Set(retried.reverse());
+}
 
 async function sendAlone(calls: readonly Waiting[]): Promise<void> {
   const latest = new Map<string, Promise<void>>();
@@ -211,7 +204,7 @@ async function sendAlone(calls: readonly Waiting[]): Promise<void> {
   await Promise.all(latest.values());
 }
 
-function optionsOf(calls: readonly Waiting[], { options }: Group): SentBatchOptions {
+function optionsOf(calls: readonly Waiting[], { options }: Batch): SentBatchOptions {
   const { r, pr, w, pw, ...others } = options;
   const reads = calls.filter(({ call }) => call.item.op === 'get').length;
   return { ...others, ...(reads > 0 ? { r, pr } : {}), ...(reads < calls.length ? { w, pw } : {}) };
@@ -223,12 +216,16 @@ function mayRetry({ item }: BatchedCall, error: ClientError, hasWrites: boolean)
   return NODE_FAILED.has(error.code) && error.outcome === 'not_applied';
 }
 
-const hasCapacity = ({ calls, bytes }: Group, more: number): boolean =>
+/** A put whose bytes are read later is sent alone. */
+const sizeOf = ({ item: { op, value } }: BatchedCall): number =>
+  value?.length ?? (op === 'put' ? Number.POSITIVE_INFINITY : 0);
+
+const hasCapacity = ({ calls, bytes }: Batch, more: number): boolean =>
   calls.length < CALLS_MAX && bytes + more <= BYTES_MAX;
 
-/** Whether the group has the options of the call. Those that apply only to the other kind of call do not matter. */
-function fits(group: Group, { bucket, options }: BatchedCall): boolean {
-  if (group.bucket !== bucket) return false;
+/** Whether the batch has the options of the call. Those that apply only to the other kind of call do not matter. */
+function fits(batch: Batch, { bucket, options }: BatchedCall): boolean {
+  if (batch.bucket !== bucket) return false;
   const names = Object.keys(options) as (keyof SentBatchOptions)[];
-  return names.every((name) => !(name in group.options) || group.options[name] === options[name]);
+  return names.every((name) => !(name in batch.options) || batch.options[name] === options[name]);
 }
