@@ -170,6 +170,12 @@ describe('a read that queries', () => {
     expect(read.reply('n4', 'query', { kind: 'no-hint' })).toEqual(['quorum-impossible: too few owners could respond']);
   });
 
+  it('queries the fallback of an owner that has failed, instead of waiting for it', () => {
+    const { read } = repliedWith([NEW, NEW], { r: 3, zones: 'aaaa', owners: 3 });
+    expect(read.fails('n3')).toEqual(['query n4']);
+    expect(read.fails('n4')).toEqual(['quorum-impossible: too few owners could respond']);
+  });
+
   it('says at its deadline how many have replied', () => {
     expect(repliedWith([NEW]).read.on('deadline')).toEqual(['deadline-exceeded: 1 of 2 required responses in time']);
   });

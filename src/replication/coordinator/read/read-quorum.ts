@@ -43,7 +43,7 @@ export class ReadQuorum {
 
   /** A node that has failed gets a fallback, if one is left. */
   failed(contact: Contact, reason: string): QuorumOutcome {
-    const fallback = this.read.plan.replacement(this.read.partition, contact, this.tally);
+    const fallback = this.read.plan.replacement(this.read.partition, contact, this.tally, 'unqueried');
     if (fallback !== undefined) this.contacts = [...this.contacts, fallback];
     return this.tally.failed(contact.node, reason);
   }

@@ -198,13 +198,19 @@ export class RequestPlan {
   /**
    * The next fallback for a lost owner or fallback. Call it before the tally learns of the loss. Undefined if none is
    * left, or if the owner had a fallback from the start. Partitions that share a plan have different fallbacks.
+   * `state` is `unqueried` if the caller does not send to the fallback at once.
    */
-  replacement(partition: Partition, lost: Contact, tally: ReplyTally<Member>): Contact | undefined {
+  replacement(
+    partition: Partition,
+    lost: Contact,
+    tally: ReplyTally<Member>,
+    state: 'unqueried' | 'queried' = 'queried',
+  ): Contact | undefined {
     if (!this.isSloppy || (isOwner(lost) && lost.status !== 'up')) return undefined;
     const placement = this.view.fallbackPlacementOf(partition);
     const [next] = placement.assign([lost.owner], this.fallbacks(partition), tally.substitutions);
     if (next === undefined) return undefined;
-    tally.addFallback(next.fallback, lost.owner);
+    tally.addFallback(next.fallback, lost.owner, state);
     return { ...lost, node: next.fallback };
   }
 
