@@ -29,6 +29,12 @@ import {
   whyNoCoordinator,
 } from '../replication/coordinator/outdated-view.ts';
 import { readEventual } from '../replication/coordinator/read/eventual-reads.ts';
+import {
+  type Recovery,
+  RestartableRequest,
+  type WriteTimes,
+  withRecovery,
+} from '../replication/coordinator/restartable-request.ts';
 import { touchEventual } from '../replication/coordinator/write/eventual-touches.ts';
 import { type EventualDeps, writeEventual } from '../replication/coordinator/write/eventual-writes.ts';
 import { requireMajorityRead } from '../replication/coordinator/write/read-level.ts';
@@ -36,6 +42,10 @@ import { mayBeDeleted } from '../replication/replica/deleted-buckets.ts';
 
 /** Serves all keys to this node's clients: by Paxos in linearizable buckets, and by quorums in all others. */
 export class KeyService implements KeyApi {
+  private readonly restartGet = (request: GetRequest) => this.startGet(request);
+  /** The other writes of its batch have long been sent. */
+  private readonly restartWrite = (request: WriteRequest, times: WriteTimes) => this.startWrite(request, 0, times);
+
   constructor(
     private readonly eventual: EventualDeps,
     private readonly linearizable: LinearizableDeps,
@@ -78,7 +88,7 @@ export class KeyService implements KeyApi {
     try {
       const current = properties.whenCurrent();
       const rest = current ? await afterWait(this.eventual, current, request) : request;
-      const page = await listKeys(this.listing, this, rest);
+      const page = await this.listNow(rest);
       slowLog.bulk.noteListing(request, page.entries.length, startedMs, page.isComplete ? undefined : 'incomplete');
       return page;
     } catch (error) {
@@ -121,13 +131,42 @@ export class KeyService implements KeyApi {
   }
 
   private getNow(request: GetRequest): Promise<GetResult> {
+    return this.startGet(request, new RestartableRequest(this.eventual, request, this.restartGet));
+  }
+
+  private startGet(request: GetRequest, recovery?: Recovery<GetResult>): Promise<GetResult> {
     return this.isLinearizable(request.bucket)
-      ? readLinearizable(this.linearizable, request)
-      : readEventual(this.eventual, request);
+      ? withRecovery(readLinearizable(this.linearizable, request), recovery)
+      : readEventual(this.eventual, request, recovery);
+  }
+
+  /** A listing shows a lack of owners mostly in its page, and not by an error. That page stays if a restart fails. */
+  private async listNow(request: ListKeysRequest): Promise<ListKeysResult> {
+    const start = (rest: ListKeysRequest) => listKeys(this.listing, this, rest);
+    const restartable = new RestartableRequest(this.eventual, request, start);
+    let page = await withRecovery(start(request), restartable);
+    while (!page.isComplete || page.isDegraded === true) {
+      const next = await restartable.restartInNewerView().catch((error: unknown) => {
+        if (!(error instanceof StoreError)) throw error;
+      });
+      if (next === undefined) break;
+      page = next;
+    }
+    return page;
   }
 
   /** `batchSize`: how many writes share messages with it, itself included. 0 if it is in no batch. */
   private writeNow(request: WriteRequest, batchSize: number): Promise<WriteResult> {
+    const restartable = new RestartableRequest(this.eventual, request, this.restartWrite);
+    return this.startWrite(request, batchSize, restartable, restartable);
+  }
+
+  private startWrite(
+    request: WriteRequest,
+    batchSize: number,
+    times: WriteTimes,
+    recovery?: Recovery<WriteResult>,
+  ): Promise<WriteResult> {
     // Without an incarnation this node would still forward the write, and its coordinator would store it.
     const obstacle = this.eventual.upgradeObstacle()?.problem ?? whyNoCoordinator(this.eventual);
     if (obstacle !== undefined)
@@ -137,15 +176,19 @@ export class KeyService implements KeyApi {
       const details = { outcome: 'not_applied', retryable: false } as const;
       return Promise.reject(new StoreError('conflict', `${request.bucket} was deleted meanwhile`, details));
     }
-    if (request.change.kind === 'touch') return this.touch(request);
-    if (!isLinearizable) return writeEventual(this.eventual, request, batchSize);
-    if (request.r !== undefined) return this.writeLinearizableWithR(request, batchSize);
-    return writeLinearizable(this.linearizable, request, batchSize);
+    if (request.change.kind === 'touch') return withRecovery(this.touch(request, times), recovery);
+    if (!isLinearizable) return writeEventual(this.eventual, request, batchSize, times, recovery);
+    if (request.r !== undefined) return withRecovery(this.writeLinearizableWithR(request, batchSize, times), recovery);
+    return withRecovery(writeLinearizable(this.linearizable, request, batchSize, times), recovery);
   }
 
-  private async writeLinearizableWithR(request: WriteRequest, batchSize: number): Promise<WriteResult> {
+  private async writeLinearizableWithR(
+    request: WriteRequest,
+    batchSize: number,
+    times: WriteTimes,
+  ): Promise<WriteResult> {
     requireMajorityRead(requireClientView(this.eventual), request, `${request.bucket} is linearizable`);
-    return writeLinearizable(this.linearizable, request, batchSize);
+    return writeLinearizable(this.linearizable, request, batchSize, times);
   }
 
   private writeAllNow(requests: readonly WriteRequest[]): readonly Promise<WriteResult>[] {
@@ -155,7 +198,7 @@ export class KeyService implements KeyApi {
     return results;
   }
 
-  private async touch(request: WriteRequest): Promise<WriteResult> {
+  private async touch(request: WriteRequest, times: WriteTimes): Promise<WriteResult> {
     const { bucket, ttlMs } = request;
     const { state } = requireClientView(this.eventual);
     const details = { outcome: 'not_applied', retryable: false } as const;
@@ -163,7 +206,7 @@ export class KeyService implements KeyApi {
       const detail = `expected ttl or expires, since ${bucket} has no ttl of its own`;
       throw new StoreError('bad-parameter', detail, { ...details, field: 'ttl' });
     }
-    if (this.isLinearizable(bucket)) return writeLinearizable(this.linearizable, request, 0);
+    if (this.isLinearizable(bucket)) return writeLinearizable(this.linearizable, request, 0, times);
     return touchEventual(this.eventual, request);
   }
 

@@ -9,7 +9,7 @@ import type { CollectionValues } from '../linearizable/requests/requests.ts';
 import { storePages } from './pages/change-pages.ts';
 import { PageReader } from './pages/page-reader.ts';
 import { pageClaimOf } from './pages/page-store.ts';
-import { type StagingDeps, stagePages } from './pages/stage-pages.ts';
+import { dueTimeOfPut, type StagingDeps, stagePages } from './pages/stage-pages.ts';
 import { shownValue, wholeValue } from './pages/whole-value.ts';
 import { referencesOfHead, referencesOfPage } from './tree/page-format.ts';
 import { typeOf, valueIn } from './types/stored-value.ts';
@@ -23,7 +23,9 @@ export function collectionValues(deps: StagingDeps): CollectionValues {
     readerOf: (key, timeoutMs) => new PageReader(deps, deps.partitionOf(key), key, forMessage(timeoutMs)),
     wholeValue,
     shownValue,
-    stage: (key, staged, timeoutMs) => stagePages(deps, deps.partitionOf(key), key, staged, forMessage(timeoutMs)),
+    dueTime: (key, staged, timeoutMs) => dueTimeOfPut(deps, deps.partitionOf(key), key, staged, forMessage(timeoutMs)),
+    stage: (key, staged, due, timeoutMs) =>
+      stagePages(deps, deps.partitionOf(key), key, staged, due, forMessage(timeoutMs)),
     // A hash with expiring fields stores the expiry of its key, which a touch would have to rewrite.
     typeOf,
     canTouch(value, pages) {

@@ -59,6 +59,7 @@ function createSharedDeps({ config, ports, membership, common }: NodeBase, repli
     ...common,
     noViewReason,
     upgradeObstacle: () => membership.upgradeObstacle,
+    waitForEpoch: (epoch, withinMs) => membership.waitForEpoch(epoch, withinMs),
     peerClocks: membership.peerClocks,
     plans,
     partitionOf: partitionerOfView({ currentView, noViewReason }, ports),

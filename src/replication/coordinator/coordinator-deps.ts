@@ -1,7 +1,7 @@
 import { parseTtl, UNLIMITED } from '../../core/cluster/bucket-properties.ts';
 import type { TokenMac } from '../../core/contexts/context-token.ts';
 import type { HedgeDelay } from '../../core/hedging/hedge-delay.ts';
-import type { NodeId, ObjectKey, Partition } from '../../core/ids.ts';
+import type { Epoch, NodeId, ObjectKey, Partition } from '../../core/ids.ts';
 import { StoreError } from '../../platform/contracts/errors.ts';
 import type { Clock, Random, Store } from '../../platform/contracts/ports.ts';
 import type { CallBatcher } from '../../platform/rpc/call-batcher.ts';
@@ -37,7 +37,9 @@ export interface ClusterDeps {
   readonly tokenMac: (view: MembershipView) => TokenMac;
   /** What this node may coordinate and read. */
   readonly servingState: ServingState;
-  readonly properties: Pick<PropertySync, 'isInformed' | 'whenCurrent'>;
+  readonly properties: Pick<PropertySync, 'isInformed' | 'whenCurrent' | 'epoch' | 'latestPeerEpoch'>;
+  /** Resolves when this node has the view of that epoch, or a later one, or after `withinMs`. */
+  readonly waitForEpoch: (epoch: Epoch, withinMs: number) => Promise<void>;
   readonly detector: FailureDetector;
   readonly peerClocks: PeerClocks;
   readonly plans: RequestPlans;

@@ -10,6 +10,7 @@ import type { MembershipView } from '../membership/membership-view.ts';
 import { unpackOrFail } from '../membership/raft-group/command-codec.ts';
 import type { OutcomeListener, QuorumReport } from './api.ts';
 import { type ClusterDeps, requireView } from './coordinator-deps.ts';
+import { latestEpoch } from './outdated-view.ts';
 
 /** The first byte of a coordinator's reply, if an error follows. */
 export const FAILED = 1;
@@ -54,6 +55,10 @@ export interface Forwarded<Outcome> {
   writeOutcome(out: ByteWriter, outcome: Outcome): void;
 }
 
+/** The error of a write always has an outcome, and that of a read has none. */
+const isWithoutQuorum = ({ code, details }: StoreError): boolean =>
+  code === 'quorum-impossible' && details.outcome !== 'unknown';
+
 /** Coordinates or rejects forwarded requests. `read` throws a StoreError if this node may not coordinate. */
 export function coordinatorHandler<Outcome>(
   deps: ClusterDeps,
@@ -62,7 +67,8 @@ export function coordinatorHandler<Outcome>(
   const out = new ByteWriter();
   return (body, request) =>
     new Promise((resolve, reject) => {
-      const forwarded = read(body, requireView(deps), request.from);
+      const view = requireView(deps);
+      const forwarded = read(body, view, request.from);
       const timeoutMs = request.workMs(deps.clock.monotonicMs());
       // The request may have used up its time while it waited for this node to get the sender's view.
       if (timeoutMs <= 0) throw new Rejection('not-ready', 'the request timed out before it began');
@@ -73,6 +79,9 @@ export function coordinatorHandler<Outcome>(
         },
         failed(error) {
           if (!(error instanceof StoreError) || error instanceof Rejection) return reject(error);
+          // Another owner may have the newer view, and with it a quorum (rule restart-in-newer-view).
+          if (isWithoutQuorum(error) && latestEpoch(deps) > view.epoch)
+            return reject(new Rejection('conflict', error.message));
           writeForwardedError(out.reset(), error);
           resolve(request.reply(out.view()));
         },

@@ -10,6 +10,12 @@ import type { MembershipView } from '../membership/membership-view.ts';
 import { NO_INCARNATION } from '../membership/serving-state.ts';
 import { type ClusterDeps, type CoordinatorDeps, requireView } from './coordinator-deps.ts';
 
+interface TimedRequest {
+  readonly bucket: string;
+  readonly timeoutMs: number;
+  readonly ageMs?: number | undefined;
+}
+
 /** The view under which a client's request begins. Errors: not-ready while {@link isUninformed}. */
 export function requireClientView(cluster: ClusterDeps): MembershipView {
   const view = requireView(cluster);
@@ -22,6 +28,10 @@ export function requireClientView(cluster: ClusterDeps): MembershipView {
 export const isUninformed = ({ servingState, properties, upgradeObstacle }: ClusterDeps): boolean =>
   servingState.isStarting && (!properties.isInformed || upgradeObstacle() !== undefined);
 
+/** The latest epoch that this node has heard of. Its view of the ring may be older. */
+export const latestEpoch = ({ properties }: ClusterDeps): number =>
+  Math.max(properties.epoch, properties.latestPeerEpoch);
+
 /** Set if this node has started without a metadata leader, and reaches no peer that could coordinate in its place. */
 export function whyNoCoordinator({ servingState, currentView, detector, clock }: ClusterDeps): string | undefined {
   if (!servingState.isProvisional) return undefined;
@@ -33,9 +43,11 @@ export function whyNoCoordinator({ servingState, currentView, detector, clock }:
  * Waits for the result of `whenCurrent`, and returns the request with the rest of its timeout. Errors: not-ready if
  * that is false or late, or if the bucket has another `valueBytes` than the front end has checked.
  */
-export async function afterWait<
-  T extends { readonly bucket: string; readonly timeoutMs: number; readonly ageMs?: number | undefined },
->({ clock, currentView, store }: CoordinatorDeps, current: Promise<boolean>, request: T): Promise<T> {
+export async function afterWait<T extends TimedRequest>(
+  { clock, currentView, store }: CoordinatorDeps,
+  current: Promise<boolean>,
+  request: T,
+): Promise<T> {
   const valueBytes = () => currentView()?.state.buckets.get(request.bucket)?.valueBytes ?? Number.POSITIVE_INFINITY;
   const [endMs, checkedBytes] = [clock.monotonicMs() + request.timeoutMs, valueBytes()];
   // A timer may fire a moment early, so the time that is left does not tell which came first.
@@ -48,7 +60,11 @@ export async function afterWait<
   }
   if ('change' in request && valueBytes() < checkedBytes)
     throw new StoreError('not-ready', `valueBytes of ${request.bucket} has just been lowered`, details);
-  // A retry has grown older meanwhile (rule apply-write-once).
+  return withTimeLeft(request, timeoutMs);
+}
+
+/** The request after a wait, during which a retry has grown older (rule apply-write-once). */
+export function withTimeLeft<T extends TimedRequest>(request: T, timeoutMs: number): T {
   const age = request.ageMs ? { ageMs: request.ageMs + Math.ceil(request.timeoutMs - timeoutMs) } : {};
   return { ...request, timeoutMs, ...age };
 }

@@ -37,10 +37,25 @@ const LEASE_MS_MIN = 10_000;
 /** The lease grows with the size of the value, at a rate that every healthy cluster exceeds. */
 const LEASE_BYTES_PER_MS = 500;
 
+const leaseMsOf = ({ bytes }: StagedPages): number => LEASE_MS_MIN + bytes / LEASE_BYTES_PER_MS;
+
+/** When a put is due whose pages are stored from now on. Its proposer can tell the birth of the pages from that. */
+export function dueTimeOfPut(
+  deps: StagingDeps,
+  partition: Partition,
+  key: ObjectKey,
+  staged: StagedPages,
+  timeoutMs: number,
+): Timestamp {
+  const { hlc, peerClocks } = deps;
+  // Ballots follow the owners' hybrid clocks, which are ahead of the time after that was set back.
+  const ballotMs = isAheadOfOwners(deps, { partition, key, level: 'quorum' }) ? 0 : timestampMs(hlc.last);
+  return timestampAt(Math.max(ballotMs, peerClocks.nowMs()) + leaseMsOf(staged) + timeoutMs);
+}
+
 /**
  * Stores the pages of a put before that is proposed (rule pages-before-head). A value may need any number of messages,
- * so each gets the request's `timeoutMs`, as does the put that follows. Returns when that put is due, from
- * which its proposer can tell the birth of the pages.
+ * so each gets the request's `timeoutMs`, as does the put that follows.
  *
  * Errors: those of {@link storePages}, deadline-exceeded.
  */
@@ -48,22 +63,18 @@ export async function stagePages(
   deps: StagingDeps,
   partition: Partition,
   key: ObjectKey,
-  { batches, bytes }: StagedPages,
+  staged: StagedPages,
+  due: Timestamp,
   timeoutMs: number,
-): Promise<Timestamp> {
-  const { clock, hlc, peerClocks } = deps;
-  const leaseMs = LEASE_MS_MIN + bytes / LEASE_BYTES_PER_MS;
-  const endMs = clock.monotonicMs() + leaseMs;
-  // Ballots follow the owners' hybrid clocks, which are ahead of the time after that was set back.
-  const ballotMs = isAheadOfOwners(deps, { partition, key, level: 'quorum' }) ? 0 : timestampMs(hlc.last);
-  const due = timestampAt(Math.max(ballotMs, peerClocks.nowMs()) + leaseMs + timeoutMs);
+): Promise<void> {
+  const { clock } = deps;
+  const endMs = clock.monotonicMs() + leaseMsOf(staged);
   const birth = birthOfPages(due);
-  for await (const batch of batches)
+  for await (const batch of staged.batches)
     for (const pages of inMessages(batch)) {
       await stageAtAnyOwner(deps, { partition, key, pages, birth }, timeoutMs);
       if (clock.monotonicMs() > endMs) throw leaseEnded();
     }
-  return due;
 }
 
 /**
@@ -94,7 +105,8 @@ async function stageAtAnyOwner(deps: StagingDeps, request: StageRequest, timeout
   if (outcome === 'enough') return;
   const refusal = failures.findLast((failure) => failure.code !== undefined);
   const { code = 'quorum-impossible', reason = 'no owner can be reached' } = refusal ?? {};
-  throw new StoreError(code, reason, { outcome: 'not_applied' });
+  // A conflict is between the views of two nodes, and no fault of the client.
+  throw new StoreError(code === 'conflict' ? 'quorum-impossible' : code, reason, { outcome: 'not_applied' });
 }
 
 function stageHere(

@@ -78,6 +78,7 @@ type Effects = readonly Effect<RequestMessage, RequestResult>[];
 const FORWARDING = { kind: 'forwarding' } as const;
 const ENDED = { kind: 'ended' } as const;
 const NOTHING: readonly never[] = [];
+const NO_RESPONSE = 'the coordinating node has not responded in time';
 /** A new origin comes from the proposer that has rejected the old one, so one is nearly always enough. */
 export const RENEWALS_MAX = 8;
 
@@ -271,10 +272,11 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     const { write, isRetry } = this.options;
     if (decidedError !== undefined) return mayBeApplied ? withUnknownOutcome(decidedError) : decidedError;
     if (mayBeApplied) {
-      const detail = `the coordinating node has not responded in time; ${MAYBE_CHANGED}`;
+      const detail = `${NO_RESPONSE}; ${MAYBE_CHANGED}`;
       return new StoreError('quorum-not-met', detail, { outcome: 'unknown', retryable: true });
     }
-    const { code, reason = 'too few owners can be reached' } = this.rejection ?? {};
+    const cause = this.inFlight.length > 0 ? NO_RESPONSE : 'too few owners can be reached';
+    const { code, reason = cause } = this.rejection ?? {};
     const outcome = write === undefined ? {} : ({ outcome: 'not_applied' } as const);
     // A node that has just started will soon know all writes since a new request was sent, so not-ready invites a
     // retry. It may never know enough for a request that is a retry already.

@@ -34,6 +34,7 @@ import type {
 import { requireView, ttlMsOf } from '../../../replication/coordinator/coordinator-deps.ts';
 import { drive } from '../../../replication/coordinator/driver/driver.ts';
 import { requireClientView } from '../../../replication/coordinator/outdated-view.ts';
+import type { WriteTimes } from '../../../replication/coordinator/restartable-request.ts';
 import { requireQuorum } from '../../../replication/coordinator/routing/request-plan.ts';
 import { siblingView } from '../../../replication/coordinator/visible-siblings.ts';
 import type { MembershipView } from '../../../replication/membership/membership-view.ts';
@@ -69,8 +70,10 @@ export interface CollectionValues extends Pick<ProposalStorage, 'pagesOf'>, Pick
   wholeValue(head: SiblingView, pages: PageAccess, valueBytes: number): Promise<SiblingView>;
   /** As `wholeValue`, but a value that is too large is only described. */
   shownValue(head: SiblingView, pages: PageAccess, valueBytes: number): Promise<SiblingView>;
-  /** Stores the pages of a put, and returns when that is due: see ../paxos/page-lease.ts. */
-  stage(key: ObjectKey, staged: StagedPages, timeoutMs: number): Promise<Timestamp>;
+  /** When a put is due whose pages are stored from now on: see ../paxos/page-lease.ts. */
+  dueTime(key: ObjectKey, staged: StagedPages, timeoutMs: number): Timestamp;
+  /** Stores the pages of a put. */
+  stage(key: ObjectKey, staged: StagedPages, due: Timestamp, timeoutMs: number): Promise<void>;
   canTouch(value: CurrentValue, pages: PageSource | undefined): boolean;
 }
 
@@ -127,6 +130,7 @@ export async function writeLinearizable(
   deps: LinearizableDeps,
   request: WriteRequest,
   batchSize: number,
+  times: WriteTimes,
 ): Promise<WriteResult> {
   requireServing(deps, request.bucket);
   rejectParameter(request.explain === true, 'explain');
@@ -146,8 +150,9 @@ export async function writeLinearizable(
     idempotencyKey: request.idempotencyKey ?? deps.newIdempotencyKey(),
     tag: tagOf(deps, request, change),
   };
-  const due = request.staged && (await stage(deps, request, request.staged));
-  const outcome = await coordinate(deps, request, total, write, batchSize, due);
+  if (request.staged !== undefined) await stage(deps, request, request.staged, times);
+  times.sent ??= firstSent(deps, request);
+  const outcome = await coordinate(deps, request, total, write, batchSize, times.sent);
   const { verdict, current, quorum } = outcome;
   if (verdict === 'late') throw leaseEnded();
   const found = valueIn(current);
@@ -231,7 +236,7 @@ function resultOfReceipt(write: LinearizableWrite, { current, quorum }: Lineariz
 }
 
 /** Stores the pages of a put. Errors: not-ready, value-too-large, quota-exceeded, disk-full, quorum-impossible. */
-function stage(deps: LinearizableDeps, request: WriteRequest, staged: StagedPages): Promise<Timestamp> {
+function stage(deps: LinearizableDeps, request: WriteRequest, staged: StagedPages, times: WriteTimes): Promise<void> {
   const { change, timeoutMs } = request;
   invariant(change.kind === 'put' && isPaged(change), 'only a head has pages');
   invariant(request.idempotencyKey === undefined, 'no client retries the put of a head');
@@ -241,7 +246,9 @@ function stage(deps: LinearizableDeps, request: WriteRequest, staged: StagedPage
     throw new StoreError('value-too-large', `the value would have more than ${bytesMax} bytes`);
   // The round checks the quota too, but by then all these pages would have taken their space.
   if (staged.isShrinking !== true) deps.replicas.quotas.check(key, staged.bytes);
-  return deps.collections.stage(key, staged, timeoutMs);
+  // All copies of a page must have one birth, which follows from this time.
+  times.sent ??= deps.collections.dueTime(key, staged, timeoutMs);
+  return deps.collections.stage(key, staged, times.sent, timeoutMs);
 }
 
 /** Runs the request's machine. `write` is undefined for a read. */
@@ -251,20 +258,18 @@ function coordinate(
   level: QuorumLevel,
   write?: LinearizableWrite,
   batchSize = 0,
-  due?: Timestamp,
+  sent = firstSent(deps, request),
 ): Promise<LinearizableOutcome> {
   const { proposers, acceptorCalls } = deps;
   const view = requireView(deps);
   const key = objectKey(request.bucket, request.key);
   const partition = deps.partitionOf(key);
-  const ageMs = ('ageMs' in request ? request.ageMs : undefined) ?? 0;
-  const sent = due ?? (isOfUnknownAge(request) ? NO_TIMESTAMP : timestampAt(deps.peerClocks.nowMs() - ageMs));
   const withValue = !('change' in request) || request.returnValue || request.change.kind === 'operate';
   const task = { epoch: view.epoch, partition, key, write, level, sent, withValue };
   const machine = new RequestMachine({
     write,
     origin: write === undefined ? undefined : deps.hlc.next(NO_TIMESTAMP),
-    isRetry: ageMs > 0,
+    isRetry: ageOf(request) > 0,
     withValue,
     needsAll: level === 'all' || level === view.state.n,
     fastRead: write === undefined ? fastReadOf(deps, view, task) : undefined,
@@ -296,6 +301,11 @@ function hedgeDelayOf(deps: LinearizableDeps, request: GetRequest | WriteRequest
     return largePatch;
   return isBatched ? batch : write;
 }
+
+const firstSent = ({ peerClocks }: LinearizableDeps, request: GetRequest | WriteRequest): Timestamp =>
+  isOfUnknownAge(request) ? NO_TIMESTAMP : timestampAt(peerClocks.nowMs() - ageOf(request));
+
+const ageOf = (request: GetRequest | WriteRequest): number => ('ageMs' in request ? request.ageMs : undefined) ?? 0;
 
 const isOfUnknownAge = (request: GetRequest | WriteRequest): boolean =>
   'change' in request && request.idempotencyKey !== undefined && request.ageMs === undefined;

@@ -12,6 +12,7 @@ import type { Channels } from '../driver/channel.ts';
 import { type DrivenRequest, drive, type Exchange } from '../driver/driver.ts';
 import type { ReadExplanation } from '../explanation.ts';
 import { missedConversion, requireClientView } from '../outdated-view.ts';
+import type { Recovery } from '../restartable-request.ts';
 import { requireQuorum } from '../routing/request-plan.ts';
 import { contextOfRead, visibleSiblings } from '../visible-siblings.ts';
 import { explainRead } from './explain-read.ts';
@@ -22,8 +23,8 @@ export interface ReadDeps extends CoordinatorDeps {
   readonly readChannels: Channels<ReadMessage, ReadReply>;
 }
 
-export function readEventual(deps: ReadDeps, request: GetRequest): Promise<GetResult> {
-  return new Promise((resolve, reject) => drive(deps, new ClientRead(deps, request, resolve, reject)));
+export function readEventual(deps: ReadDeps, request: GetRequest, recovery?: Recovery<GetResult>): Promise<GetResult> {
+  return new Promise((resolve, reject) => drive(deps, new ClientRead(deps, request, recovery, resolve, reject)));
 }
 
 /** A strict read for this node's own use. Returns the merge of the owners' replies. Errors: those of reads. */
@@ -65,8 +66,9 @@ class ClientRead implements DrivenRequest<ReadMessage, ReadReply, ReadOutcome, R
   constructor(
     private readonly deps: ReadDeps,
     readonly request: GetRequest,
-    private readonly resolve: (result: GetResult) => void,
-    readonly failed: (error: unknown) => void,
+    private readonly recovery: Recovery<GetResult> | undefined,
+    private readonly resolve: (result: GetResult | Promise<GetResult>) => void,
+    private readonly reject: (error: unknown) => void,
   ) {
     const target = targetOf(deps, request);
     this.read = planRead(deps, target, request.sloppy ?? isSloppyBucket(target.view.state, request.bucket));
@@ -85,6 +87,11 @@ class ClientRead implements DrivenRequest<ReadMessage, ReadReply, ReadOutcome, R
     if (error !== undefined) return this.failed(error);
     const result = resultOf(this.deps, this.read, this.request.dot, outcome);
     this.resolve(explanation === undefined ? result : { ...result, explanation });
+  }
+
+  failed(error: unknown): void {
+    if (this.recovery === undefined) this.reject(error);
+    else this.resolve(this.recovery.recover(error));
   }
 }
 

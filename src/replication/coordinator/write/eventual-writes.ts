@@ -17,10 +17,11 @@ import type { AttemptKind, WriteToStore } from '../../replica/writes/client-writ
 import type { NewVersions } from '../../replica/writes/new-versions.ts';
 import type { WriteRequest, WriteResult } from '../api.ts';
 import { localZone, ttlMsOf } from '../coordinator-deps.ts';
-import { drive } from '../driver/driver.ts';
+import { type DrivenRequest, drive, type Exchange } from '../driver/driver.ts';
 import type { WriteExplanation } from '../explanation.ts';
 import { requireClientView } from '../outdated-view.ts';
 import type { ReadDeps } from '../read/eventual-reads.ts';
+import type { Recovery, WriteTimes } from '../restartable-request.ts';
 import { requireQuorum } from '../routing/request-plan.ts';
 import { visibleSiblings } from '../visible-siblings.ts';
 import { explainWrite } from './explain-write.ts';
@@ -29,7 +30,7 @@ import { readLevelOf } from './read-level.ts';
 import type { StoreDeps } from './store-here.ts';
 import type { TouchedBuckets } from './touched-buckets.ts';
 import { WriteMachine } from './write-machine.ts';
-import type { AppliedWrite, WriteChannels, WriteTask } from './write-messages.ts';
+import type { AppliedWrite, WriteChannels, WriteMessage, WriteReply, WriteTask } from './write-messages.ts';
 import { policyOf } from './write-policy.ts';
 
 export interface EventualDeps extends ReadDeps, StoreDeps {
@@ -47,10 +48,17 @@ export interface WriteCounts {
   hedged: number;
 }
 
-export function writeEventual(deps: EventualDeps, request: WriteRequest, batchSize: number): Promise<WriteResult> {
+export function writeEventual(
+  deps: EventualDeps,
+  request: WriteRequest,
+  batchSize: number,
+  times: WriteTimes,
+  recovery?: Recovery<WriteResult>,
+): Promise<WriteResult> {
   try {
-    const task = checkedTask(deps, request, batchSize);
-    return (task.isLww ? runLwwWrite : runWrite)(deps, request, task);
+    const task = checkedTask(deps, request, batchSize, times.arrivedAt);
+    times.arrivedAt = task.arrivedAt;
+    return (task.isLww ? runLwwWrite : runWrite)(deps, request, task, recovery);
   } catch (error) {
     return Promise.reject(error);
   }
@@ -62,44 +70,84 @@ const LWW_RETRY_MS_MIN = 2 * PROOF_DELAY_MS.urgent;
  * Under LWW, a key reaches the limit of siblings only with superseded values. Its owner keeps them until the
  * metadata leader confirms that the bucket still uses LWW (rule drop-on-proof). That is under way, so the write retries.
  */
-function runLwwWrite(deps: EventualDeps, request: WriteRequest, task: WriteTask): Promise<WriteResult> {
+function runLwwWrite(
+  deps: EventualDeps,
+  request: WriteRequest,
+  task: WriteTask,
+  recovery?: Recovery<WriteResult>,
+): Promise<WriteResult> {
   const { clock } = deps;
   const endMs = clock.monotonicMs() + request.timeoutMs;
   return runWrite(deps, request, task).catch(async (error: unknown) => {
     const isFull =
       error instanceof StoreError && error.code === 'sibling-limit' && error.details.outcome === 'not_applied';
-    if (!isFull) throw error;
+    if (!isFull) return recovery?.recover(error) ?? Promise.reject(error);
     // The pauses grow with the time waited, since there may be no leader.
     const leftMs = endMs - clock.monotonicMs();
     await sleep(clock, Math.max(0, Math.min(leftMs, Math.max(LWW_RETRY_MS_MIN, (task.timeoutMs - leftMs) / 4))));
     const timeoutMs = Math.floor(endMs - clock.monotonicMs());
     if (timeoutMs < LWW_RETRY_MS_MIN) throw error;
-    return runLwwWrite(deps, { ...request, timeoutMs }, { ...task, isBatched: false, batchSize: 0 });
+    return runLwwWrite(deps, { ...request, timeoutMs }, { ...task, isBatched: false, batchSize: 0 }, recovery);
   });
 }
 
-export function runWrite(deps: EventualDeps, request: WriteRequest, task: WriteTask): Promise<WriteResult> {
-  return new Promise((resolve, reject) => {
-    const machine = new WriteMachine(deps, task);
-    drive(deps, {
-      machine,
-      channels: deps.writeChannels,
-      timeoutMs: request.timeoutMs,
-      batchSize: task.batchSize,
-      request,
-      explain: (exchanges, outcome) => explainWrite(task, exchanges, outcome),
-      done(applied, explanation) {
-        deps.counts.unchecked += Number(machine.hasMissedMajority);
-        deps.counts.hedged += machine.hedges;
-        resolve(resultOf(deps, task.view, machine.write, applied, explanation));
-      },
-      failed: reject,
-    });
-  });
+export function runWrite(
+  deps: EventualDeps,
+  request: WriteRequest,
+  task: WriteTask,
+  recovery?: Recovery<WriteResult>,
+): Promise<WriteResult> {
+  return new Promise((resolve, reject) => drive(deps, new DrivenWrite(deps, request, task, recovery, resolve, reject)));
+}
+
+/** What the driver needs of one write. It is a class, so that a write allocates no closures for it. */
+class DrivenWrite implements DrivenRequest<WriteMessage, WriteReply, AppliedWrite, WriteExplanation> {
+  readonly machine: WriteMachine;
+  readonly channels: WriteChannels;
+  readonly timeoutMs: number;
+  readonly batchSize: number;
+
+  constructor(
+    private readonly deps: EventualDeps,
+    readonly request: WriteRequest,
+    private readonly task: WriteTask,
+    private readonly recovery: Recovery<WriteResult> | undefined,
+    private readonly resolve: (result: WriteResult | Promise<WriteResult>) => void,
+    private readonly reject: (error: unknown) => void,
+  ) {
+    this.machine = new WriteMachine(deps, task);
+    this.channels = deps.writeChannels;
+    this.timeoutMs = request.timeoutMs;
+    this.batchSize = task.batchSize;
+  }
+
+  explain(
+    exchanges: readonly Exchange<WriteMessage, WriteReply>[],
+    outcome: AppliedWrite | StoreError,
+  ): WriteExplanation {
+    return explainWrite(this.task, exchanges, outcome);
+  }
+
+  done(applied: AppliedWrite, explanation: WriteExplanation | undefined): void {
+    const { deps, machine } = this;
+    deps.counts.unchecked += Number(machine.hasMissedMajority);
+    deps.counts.hedged += machine.hedges;
+    this.resolve(resultOf(deps, this.task.view, machine.write, applied, explanation));
+  }
+
+  failed(error: unknown): void {
+    if (this.recovery === undefined) this.reject(error);
+    else this.resolve(this.recovery.recover(error));
+  }
 }
 
 /** Errors: not-ready, wrong-type, not-supported, conditional-unsupported, bad-parameter, bad-context. */
-export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize: number): WriteTask {
+export function checkedTask(
+  deps: EventualDeps,
+  request: WriteRequest,
+  batchSize: number,
+  firstArrivedAt = NO_TIMESTAMP,
+): WriteTask {
   const { bucket, change, returnValue, timeoutMs } = request;
   const view = requireClientView(deps);
   if (change.kind === 'patch') {
@@ -152,7 +200,8 @@ export function checkedTask(deps: EventualDeps, request: WriteRequest, batchSize
   const readAt = opened?.timestamp;
   const policy = policyOf(write, isLww);
   let arrivedAt = NO_TIMESTAMP;
-  if (policy.readsForReceipt) arrivedAt = deps.hlc.next(readAt ?? NO_TIMESTAMP);
+  if (firstArrivedAt !== NO_TIMESTAMP) arrivedAt = firstArrivedAt;
+  else if (policy.readsForReceipt) arrivedAt = deps.hlc.next(readAt ?? NO_TIMESTAMP);
   else if (write.attempt === 'first' && !isLww) arrivedAt = deps.hlc.next(NO_TIMESTAMP);
   return {
     write,

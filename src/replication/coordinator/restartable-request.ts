@@ -1,0 +1,107 @@
+/** Starts a client's request again if it has failed under an outdated view of the ring (rule restart-in-newer-view). */
+
+import type { Timestamp } from '../../core/causality/timestamp.ts';
+import { type Epoch, epoch as epochOf, objectKey } from '../../core/ids.ts';
+import { StoreError } from '../../platform/contracts/errors.ts';
+import type { MembershipView } from '../membership/membership-view.ts';
+import type { GetRequest, ListKeysRequest, WriteRequest } from './api.ts';
+import { type ClusterDeps, requireView } from './coordinator-deps.ts';
+import { latestEpoch, withTimeLeft } from './outdated-view.ts';
+
+/** A request waits for a view only during this share of its timeout, so that its client can still try another node. */
+const WAIT_SHARE = 0.5;
+const WAIT_MS_MAX = 5000;
+/** With less of its timeout left, a restart would mostly turn "nothing was stored" into an unknown outcome. */
+const LEFT_SHARE_MIN = 0.1;
+
+/** The times of a write's first start. A restart keeps them, so that it stays behind a retry that has overtaken it. */
+export interface WriteTimes {
+  /** In an eventual bucket: `WriteTask.arrivedAt`. */
+  arrivedAt: Timestamp | undefined;
+  /** In a linearizable bucket: when the client first sent the write, or when a put with pages is due. */
+  sent: Timestamp | undefined;
+}
+
+export interface Recovery<Result> {
+  /** Takes the error of a request, and returns the result of a restart. Errors: that one, or a restart's. */
+  recover(error: unknown): Promise<Result>;
+}
+
+/** It costs a promise and a closure, so eventual reads and writes call {@link Recovery.recover} themselves. */
+export function withRecovery<Result>(start: Promise<Result>, recovery: Recovery<Result> | undefined): Promise<Result> {
+  return recovery === undefined ? start : start.catch((error: unknown) => recovery.recover(error));
+}
+
+/**
+ * One read, one page of a listing, or one key's write. Its promise stays pending across restarts, so the requests that
+ * follow it in a batch or on a Redis connection keep waiting for it.
+ *
+ * No error needs to name the view as its cause: owners reject a view only some time after they have a later one
+ * (`Ownership`), and their heartbeats have announced that epoch by then.
+ */
+export class RestartableRequest<Request extends GetRequest | WriteRequest | ListKeysRequest, Result>
+  implements Recovery<Result>, WriteTimes
+{
+  arrivedAt: Timestamp | undefined;
+  sent: Timestamp | undefined;
+  private readonly startedMs: number;
+  private readonly propertiesEpoch: number;
+  /** The view of the latest start. */
+  private view: MembershipView | undefined;
+
+  /** Create it just before the first start. `restart` runs the request once more, without recovery. */
+  constructor(
+    private readonly deps: ClusterDeps,
+    private readonly request: Request,
+    private readonly restart: (request: Request, times: WriteTimes) => Promise<Result>,
+  ) {
+    this.startedMs = deps.clock.monotonicMs();
+    this.propertiesEpoch = deps.properties.epoch;
+    this.view = deps.currentView();
+  }
+
+  async recover(error: unknown): Promise<Result> {
+    const result = this.isRestartable(error) ? await this.restartInNewerView() : undefined;
+    if (result === undefined) throw error;
+    return result;
+  }
+
+  /** Undefined if the view was not outdated, or no newer one has come in time. */
+  async restartInNewerView(): Promise<Result | undefined> {
+    if (this.view === undefined || !(await this.awaitNewerView(this.view))) return undefined;
+    const { deps, request } = this;
+    const leftMs = Math.floor(this.startedMs + request.timeoutMs - deps.clock.monotonicMs());
+    if (leftMs < LEFT_SHARE_MIN * request.timeoutMs) return undefined;
+    const rest = withTimeLeft(request, leftMs);
+    // The write must not reach a bucket that has replaced its own meanwhile (rule bucket-stays-deleted).
+    const guard = 'change' in request && { readIn: request.readIn ?? epochOf(this.propertiesEpoch) };
+    this.view = deps.currentView();
+    return withRecovery(this.restart({ ...rest, ...guard }, this), this);
+  }
+
+  private isRestartable(error: unknown): boolean {
+    if (!(error instanceof StoreError) || error.code !== 'quorum-impossible') return false;
+    return !('change' in this.request) || error.details.outcome === 'not_applied';
+  }
+
+  /** Waits until the request's owners have changed, or this node has the latest epoch that it has heard of by now. */
+  private async awaitNewerView({ epoch: failedIn }: MembershipView): Promise<boolean> {
+    const { deps } = this;
+    const latest = latestEpoch(deps);
+    if (latest <= failedIn) return false;
+    const endMs = this.startedMs + Math.min(WAIT_SHARE * this.request.timeoutMs, WAIT_MS_MAX);
+    for (;;) {
+      const view = requireView(deps);
+      if (view.epoch >= latest || this.haveOwnersChanged(view, failedIn)) return true;
+      const waitMs = endMs - deps.clock.monotonicMs();
+      if (waitMs < 1) return false;
+      await deps.waitForEpoch(epochOf(view.epoch + 1), waitMs);
+    }
+  }
+
+  private haveOwnersChanged(view: MembershipView, after: Epoch): boolean {
+    const { deps, request } = this;
+    if ('key' in request) return view.since(deps.partitionOf(objectKey(request.bucket, request.key))) > after;
+    return view.state.ownership.some(({ since }) => since > after);
+  }
+}
