@@ -7,6 +7,8 @@
  *    too only if the first has rejected it, or has failed or hangs with an idempotent one.
  * 3. The first success ends the round. An error waits for the other attempts, which may still succeed. If one of them
  *    hangs with a write, the outcome is unknown.
+ * 4. Nodes that hang are waited for only while no node has responded. Once one has rejected the request, and no other
+ *    is left to ask, the round ends. If that node had no quorum, so does the call.
  */
 import { jitteredBackoffMs } from '../../core/backoff.ts';
 import { invariant } from '../../core/invariant.ts';
@@ -56,6 +58,9 @@ export const NODE_FAILED: ReadonlySet<string> = new Set([
 /** The node's timeout has passed. It may be cut off from its peers, so another one may be in time. */
 export const isTimeout = ({ problem }: ClientError): boolean => problem.status === 504;
 
+/** The node has not reached the quorum of the request, or knows that it cannot. */
+export const lacksQuorum = (error: ClientError): boolean => error.code === 'quorum-impossible' || isTimeout(error);
+
 /**
  * The pause between two rounds over all nodes. Heartbeats come every 300 ms: by then the nodes know that one is back.
  * The server still has its whole timeout, since the client waits a second longer than that.
@@ -89,6 +94,8 @@ export class Round {
   private error: AttemptResult | undefined;
   /** The error is the result, unless a running attempt succeeds. */
   private isFinal = false;
+  /** The errors with which nodes have responded, although another node might serve the request. */
+  private readonly rejections: ClientError[] = [];
   private pauseMs: number | undefined = PAUSE_MS;
 
   constructor(
@@ -105,13 +112,14 @@ export class Round {
 
   /** Asks the next node if no attempt is promising, or ends the round if none is left. */
   advance(): void {
-    if (this.isFinal) this.dropUnpromising();
     const isStuck = this.writer === undefined && [...this.running].every(({ isHung }) => isHung);
-    if (isStuck && this.mayAsk()) this.askNext();
-    else if (this.running.size === 0) {
-      invariant(this.error !== undefined, 'there is a node to ask');
-      this.finish(this.error, this.isFinal || this.deadline.isExpired ? undefined : this.pauseMs);
-    }
+    if (isStuck && this.mayAsk()) return void this.askNext();
+    const givesUp = isStuck && this.running.size > 0 && this.rejections.length > 0;
+    if (givesUp && this.rejections.some(lacksQuorum)) this.pauseMs = undefined;
+    if (givesUp || this.isFinal) this.dropUnpromising();
+    if (this.running.size > 0) return;
+    invariant(this.error !== undefined, 'there is a node to ask');
+    this.finish(this.error, this.isFinal || this.deadline.isExpired ? undefined : this.pauseMs);
   }
 
   private mayAsk(): boolean {
@@ -130,7 +138,8 @@ export class Round {
       hangs: () => this.hangs(running),
       ended: (result: AttemptResult) => this.ended(running, result),
     };
-    const hasOthers = this.urls.length > 0 || this.running.size > 0;
+    // After a missed quorum, the last node may well hang. Its handshake keeps the outcome known.
+    const hasOthers = this.urls.length > 0 || this.running.size > 0 || this.rejections.some(lacksQuorum);
     const isMarked = this.request.isFirstAttempt === true && this.mayHaveApplied.size === 0;
     const request = withAge(this.request, isMarked);
     const attempt = new Attempt(this.nodes.node(url), request, this.deadline, listener, hasOthers);
@@ -228,6 +237,7 @@ export class Round {
 
   private nodeFailed(running: Running, result: AttemptResult, problem: ClientError): void {
     this.nodes.order.failed(running.attempt.node.url);
+    if (result !== problem) this.rejections.push(problem);
     if (problem.code === 'overloaded') this.pauseMs = overloadPauseMs(this.pauseMs, problem.problem.retryAfterS);
     if (isTimeout(problem)) this.pauseMs = undefined;
     // Keeps the most informative error: an unknown outcome, then a final error, then any response, then `unreachable`.
@@ -240,7 +250,7 @@ export class Round {
     if (running === this.hedge && late !== undefined && !late.isHung) this.hedgeFor(late);
   }
 
-  /** After a final error, only attempts whose node has the request and does not hang are worth waiting for. */
+  /** Keeps only the attempts whose node has the request, and does not hang. */
   private dropUnpromising(): void {
     for (const running of this.running) {
       const { attempt, isHung } = running;
