@@ -21,7 +21,7 @@ export type { HealthView } from './admin/health/health.ts';
 export type { NodesView } from './admin/node-states.ts';
 export type { QuorumAim, QuorumRow, QuorumSetting, QuorumsView } from './admin/quorums-view.ts';
 export type { RequestsView } from './admin/request-history.ts';
-export type { Bucket, BucketChanges, ConfigureOptions } from './client/bucket.ts';
+export type { Bucket, ConfigureOptions } from './client/bucket.ts';
 export type {
   ApplyOptions,
   BatchOptions,
@@ -63,6 +63,7 @@ export type { FeedEvent, KeyChange } from './client/many-keys/change-feed.ts';
 export type { ListedEntry, ListPage } from './client/many-keys/listing.ts';
 export type { ChangeFeed } from './client/many-keys/start-feed.ts';
 export type { MergePatch, PatchOperation, PatchResult } from './client/patches.ts';
+export type { BucketChanges } from './client/property-change.ts';
 export { QuorateClient } from './client/quorate-client.ts';
 export type {
   AnswerFacts,

@@ -1,24 +1,18 @@
-import type { BucketsView, DeletionView, EffectiveProperties } from '../admin/api.ts';
+import type { DeletionView, EffectiveProperties } from '../admin/api.ts';
 import type { BucketProperties } from '../core/cluster/bucket-properties.ts';
 import type { UsageOfBucket } from '../replication/coordinator/api.ts';
 import { checkOptions, namesOf, rejectUnknown, type SignalOption } from './call-options.ts';
 import type { ClientCalls } from './client-calls.ts';
-import { badOption } from './client-error.ts';
-import { definedFields } from './defined-fields.ts';
+import { badOption, type ClientError } from './client-error.ts';
+import { type BucketChanges, PropertyChange } from './property-change.ts';
 import { documentOf } from './requests/response.ts';
 
-/** Null resets a property to the cluster's. Missing properties stay as they are. */
-export type BucketChanges = {
-  readonly [Name in keyof BucketProperties]?:
-    | BucketProperties[Name]
-    | (Name extends 'conflict' ? 'linearizable' : never)
-    | null
-    | undefined;
-};
-
 export interface ConfigureOptions extends SignalOption {
-  /** Called if some members are not known to have the change. One that is cut off applies the old properties meanwhile. */
-  readonly onUnconfirmed?: ((members: readonly string[]) => void) | undefined;
+  /**
+   * Called if some members are not known to have the change. One that is cut off applies the old properties meanwhile.
+   * `noLeader`: the error that the call has overlooked, because one node has shown that nothing would change.
+   */
+  readonly onUnconfirmed?: ((members: readonly string[], noLeader?: ClientError) => void) | undefined;
 }
 
 const PROPERTIES = namesOf<BucketProperties>()(
@@ -54,22 +48,19 @@ export class Bucket {
     return this.calls.view<UsageOfBucket>(`/v1/buckets/${this.name}/usage`, options, ['keys', 'bytes', 'accuracy']);
   }
 
-  /** Changes properties: `{ ttl: '12h', r: null }`. Concurrent changes may undo each other. */
+  /**
+   * Changes properties: `{ ttl: '12h', r: null }`. Concurrent changes may undo each other. While no known node has a
+   * metadata leader, it succeeds only if the bucket has these properties already. Errors: `no-leader` otherwise.
+   */
   async configure(changes: BucketChanges, options: ConfigureOptions = {}): Promise<void> {
     rejectUnknown(changes, PROPERTIES, []);
     checkOptions(options, 'signal', ['onUnconfirmed']);
     const { signal, onUnconfirmed = () => {} } = options;
     if (typeof onUnconfirmed !== 'function')
       throw badOption(`onUnconfirmed: expected a function, not ${String(onUnconfirmed)}`);
-    const { buckets } = await this.calls.view<BucketsView>('/v1/buckets', { signal }, ['buckets']);
-    const own = buckets.find(({ bucket }) => bucket === this.name)?.properties;
-    const named = Object.entries(changes).filter(([, value]) => value !== undefined);
-    const properties = definedFields({ ...own, ...Object.fromEntries(named) });
-    // Without `conflict`, a linearizable bucket would stay so, and the node would report success.
-    if (changes.conflict === null && own?.conflict === 'refuse') properties.conflict = 'siblings';
-    const { headers } = await this.calls.change('PUT', `/v1/buckets/${this.name}`, { signal }, properties);
-    const unconfirmed = headers.get('quorate-unconfirmed');
-    if (unconfirmed) onUnconfirmed(unconfirmed.split(/, */));
+    const { unconfirmed, noLeader } = await new PropertyChange(this.calls, this.name, changes, signal).run();
+    if (noLeader !== undefined) onUnconfirmed(unconfirmed, noLeader);
+    else if (unconfirmed.length > 0) onUnconfirmed(unconfirmed);
   }
 
   /**

@@ -16,6 +16,7 @@ import { isOfLinearizable, sentConditions } from './conditions.ts';
 import { definedEntries } from './defined-fields.ts';
 import { badResponse, documentOf, type NodeResponse, problemOf, writeProblemOf } from './requests/response.ts';
 import type { Transport, TransportRequest } from './requests/transport.ts';
+import type { KeyUse } from './routing/node-order.ts';
 import { bytesOf, type EncodedValue } from './stored-value.ts';
 
 /** How much longer than the server's timeout the client waits for the response that reports it. */
@@ -42,6 +43,11 @@ export class ClientCalls {
     private readonly transport: Transport,
     private readonly deadlineMs: number,
   ) {}
+
+  /** All nodes that the client knows, in the order in which a request for this use asks them. */
+  urlsFor(use: KeyUse): readonly string[] {
+    return this.transport.order.urlsFor(use);
+  }
 
   async change(method: Method, path: string, options: SignalOption, document?: object): Promise<NodeResponse> {
     const response = await this.request(method, path, options, document);
@@ -171,7 +177,7 @@ export class ClientCalls {
 }
 
 /** For a request that could only have improved a result. */
-function ignoreFailure(error: unknown): undefined {
+export function ignoreFailure(error: unknown): undefined {
   if (!(error instanceof ClientError) || error.code === 'aborted') throw error;
   return undefined;
 }

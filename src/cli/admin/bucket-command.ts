@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { EffectiveProperties } from '../../admin/api.ts';
-import type { BucketChanges } from '../../client/bucket.ts';
+import type { BucketChanges } from '../../client/property-change.ts';
 import { CONFLICT_NAMES } from '../../core/cluster/bucket-properties.ts';
 import { formatBytes, parseBytes, SIZE_FORMS } from '../../platform/config/units.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
@@ -40,7 +40,9 @@ export function addBucket(program: Command, exitWith: ExitWith): void {
     .action(exitWith(bucket));
 }
 
-function onUnconfirmed(members: readonly string[]): void {
+function onUnconfirmed(members: readonly string[], noLeader?: Error): void {
+  // The command asks one node, which may be cut off from a majority that has other properties.
+  if (noLeader !== undefined) throw noLeader;
   const risk = 'a node that is cut off applies the old properties until it reconnects';
   say(`the change is made, but not confirmed by ${members.join(', ')}: ${risk}`);
 }
