@@ -29,6 +29,7 @@ import { unlikeReader } from './checkers/listings.ts';
 import { remains } from './checkers/remains.ts';
 import { RetirementWatch } from './checkers/retirement-watch.ts';
 import { expectLittleOverhead } from './checkers/space.ts';
+import { watchStaleViews } from './checkers/stale-views.ts';
 import { divergence, watchContents } from './checkers/stored-data.ts';
 import type { Excuse } from './excuses.ts';
 import { History } from './history.ts';
@@ -180,7 +181,7 @@ export class Simulation {
             log: (id, level, message, fields) => this.logged(id, level, message, fields),
             died: (id, error) => this.died(id, error),
             noted: (what) => tally.note(what),
-            serving: (id, keys) => this.stopwatch.around(id, keys),
+            serving: (id, keys) => this.stopwatch.around(id, watchStaleViews(this, id, keys)),
           },
         }),
     );

@@ -36,6 +36,16 @@ export const OWNERSHIP_MUTATIONS: readonly Mutation[] = [
     scenario: LATE,
   },
   {
+    name: 'a request that has failed under an outdated view is not started again',
+    rule: 'restart-in-newer-view',
+    file: 'replication/coordinator/restartable-request.js',
+    find: 'latest <= failedIn',
+    replace: 'true',
+    checkers: ['stale views'],
+    seedsMax: 20,
+    features: ['keys', 'linearizable', 'move', 'late-views'],
+  },
+  {
     name: 'the new owners are read before they have everything',
     rule: 'staged-handover',
     file: 'core/cluster/ownership-change.js',

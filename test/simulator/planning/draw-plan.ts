@@ -18,6 +18,7 @@ import { withHosts } from './draw-hosts.ts';
 import { withMemberChanges } from './draw-member-changes.ts';
 import { drawOperations } from './draw-operations.ts';
 import { drawShape } from './draw-shape.ts';
+import { withLateViews } from './late-views.ts';
 import { withLongFaults } from './long-faults.ts';
 import type { Plan } from './plan.ts';
 import { withShortLifetimes } from './short-lifetimes.ts';
@@ -56,6 +57,7 @@ const REARRANGEMENTS: Additions = {
   chains: withChains,
   hosts: withHosts,
   'member-changes': withMemberChanges,
+  'late-views': withLateViews,
   backups: withBackups,
   'long-faults': withLongFaults,
   touches: withSessionsAcrossAbsences,

@@ -210,6 +210,8 @@ export type Fault =
       readonly delayMs: number;
       readonly forMs: number;
     }
+  /** The node gets no messages of the metadata group. If it is the leader, the next node is struck instead. */
+  | { readonly kind: 'late-view'; readonly atMs: number; readonly node: number; readonly forMs: number }
   | { readonly kind: 'weather'; readonly atMs: number; readonly weather: NetworkWeather; readonly forMs: number }
   | { readonly kind: 'reset'; readonly atMs: number; readonly from: number; readonly to: number }
   /** Until the faults are over, the disk has this size, and fills by what is written: see `DiskCapacity`. */

@@ -61,6 +61,8 @@ const FAULTS = {
   backups: 0.15,
   hosts: 0.08,
   'member-changes': 0.15,
+  /** Acts on `move` and `member-changes`. */
+  'late-views': 0.4,
   /** Makes the run longer, and its cluster one with learners. */
   'voter-deaths': 0.05,
   upgrade: 0.2,

@@ -73,6 +73,8 @@ export class Faults {
         return this.cut(fault);
       case 'lag':
         return this.lag(fault);
+      case 'late-view':
+        return this.delayView(fault);
       case 'weather':
         this.simulation.network.weather = fault.weather;
         return this.later(fault.forMs, () => {
@@ -215,6 +217,14 @@ export class Faults {
     };
     set(delayMs);
     this.later(forMs, () => set(0));
+  }
+
+  private delayView({ node, forMs }: Extract<Fault, { kind: 'late-view' }>): void {
+    const { network, founders } = this.simulation;
+    const drawn = this.machine(node);
+    const { id } = drawn.node?.membership.leader === drawn.id ? this.machine((node + 1) % founders.length) : drawn;
+    network.withoutMetadata.add(id);
+    this.later(forMs, () => network.withoutMetadata.delete(id));
   }
 
   private trouble({ node, slowness, isFull, readErrors, forMs }: Extract<Fault, { kind: 'disk' }>): void {

@@ -17,6 +17,7 @@ import {
   RUN_ID_BYTES,
 } from '../../../src/platform/rpc/transport/handshake.ts';
 import { greet } from '../../support/memory-network.ts';
+import { isRaft } from '../../support/messages.ts';
 import { roll } from './chance.ts';
 import { LABEL, type NodeLife, type World } from './world.ts';
 
@@ -76,6 +77,8 @@ interface Link {
 /** The network of a world: a link for each pair and direction, which faults cut and the weather troubles. */
 export class SimulatedNetwork {
   weather: NetworkWeather = CALM;
+  /** The nodes for which the messages of the metadata group are lost. */
+  readonly withoutMetadata = new Set<NodeId>();
   /** By address. */
   private readonly running = new Map<string, SimulatedTransport>();
   private lives = 0;
@@ -108,10 +111,11 @@ export class SimulatedNetwork {
     this.lags.set(`${from}>${to}`, delayMs);
   }
 
-  /** Ends the weather and all lags. */
+  /** Ends the weather, all lags and all late views. */
   calm(): void {
     this.weather = CALM;
     this.lags.clear();
+    this.withoutMetadata.clear();
   }
 
   heal(): void {
@@ -169,7 +173,7 @@ export class SimulatedNetwork {
     const id = this.messages++;
     const { weather } = this;
     const [from, to] = [link.from.node, link.target.node];
-    const fate = this.fateOf(id, from, to);
+    const fate = this.withoutMetadata.has(to) && isRaft(bytes) ? 'lost' : this.fateOf(id, from, to);
     const delayMs =
       weather.latencyMs + weather.jitterMs * roll(this.world.seed, id, 1) ** 2 + this.lateMs(id, from, to);
     this.observer.message(from, to, bytes, fate, delayMs);

@@ -1,0 +1,49 @@
+import type { NodeId } from '../../../src/core/ids.ts';
+import { describeMissingNodes, StoreError } from '../../../src/platform/contracts/errors.ts';
+import type { GetRequest, KeyApi, WriteRequest } from '../../../src/replication/coordinator/api.ts';
+import type { Simulation } from '../simulation.ts';
+
+/** Of its timeout, a request waits half for a view, and needs a tenth to start again. The rest is for wrong clocks. */
+const WAITED_SHARE_MIN = 0.45;
+const RESTARTED_SHARE_MAX = 0.8;
+/** No request waits for less. */
+const TIMER_STEP_MS = 1;
+
+/**
+ * Rule restart-in-newer-view: while all nodes are up, a request that owners have rejected for its view gets a 503 only
+ * if its node has waited for the newer view in vain, or if its time is nearly over. Returns the keys, watched for that.
+ */
+export function watchStaleViews(simulation: Simulation, node: NodeId, keys: KeyApi): KeyApi {
+  const watched = <Result>(request: GetRequest | WriteRequest, result: Promise<Result>): Promise<Result> => {
+    const beganMs = simulation.world.nowMs;
+    result.catch((error: unknown) => judge(simulation, node, request, simulation.world.nowMs - beganMs, error));
+    return result;
+  };
+  return {
+    get: (request) => watched(request, keys.get(request)),
+    write: (request) => watched(request, keys.write(request)),
+    writeAll: (requests) => keys.writeAll(requests).map((result, at) => watched(requests[at] as WriteRequest, result)),
+    list: (request) => keys.list(request),
+    expectsLargePatches: (bucket) => keys.expectsLargePatches(bucket),
+    isIndexed: (bucket) => keys.isIndexed(bucket),
+    listBuckets: (after, timeoutMs) => keys.listBuckets(after, timeoutMs),
+    usageOf: (bucket, timeoutMs) => keys.usageOf(bucket, timeoutMs),
+    countKeys: (bucket, timeoutMs) => keys.countKeys(bucket, timeoutMs),
+  };
+}
+
+function judge(simulation: Simulation, id: NodeId, request: GetRequest, tookMs: number, error: unknown): void {
+  if (!(error instanceof StoreError) || error.code !== 'quorum-impossible') return;
+  const text = `${error.message} (${describeMissingNodes(error.details)})`;
+  const changedIn = /stale view: partition \d+ changed in epoch (\d+)/.exec(text)?.[1];
+  const view = simulation.machines.find((machine) => machine.id === id)?.node?.membership.view;
+  if (changedIn === undefined || view === undefined || !areAllUp(simulation)) return;
+  simulation.tally.judged('stale views');
+  const shareMin = view.epoch < Number(changedIn) ? WAITED_SHARE_MIN : RESTARTED_SHARE_MAX;
+  if (tookMs + TIMER_STEP_MS >= shareMin * request.timeoutMs) return;
+  const when = `after ${Math.round(tookMs)} of ${request.timeoutMs} ms, in epoch ${view.epoch}`;
+  simulation.violated('stale views', `${request.bucket}/${request.key} at ${id} failed ${when}: ${text}`);
+}
+
+const areAllUp = ({ members }: Simulation): boolean =>
+  members.every((one) => members.every((other) => one.sees(other)));
