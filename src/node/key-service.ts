@@ -29,12 +29,7 @@ import {
   whyNoCoordinator,
 } from '../replication/coordinator/outdated-view.ts';
 import { readEventual } from '../replication/coordinator/read/eventual-reads.ts';
-import {
-  type Recovery,
-  RestartableRequest,
-  type WriteTimes,
-  withRecovery,
-} from '../replication/coordinator/restartable-request.ts';
+import { type Recovery, RestartableRequest, type WriteTimes } from '../replication/coordinator/restartable-request.ts';
 import { touchEventual } from '../replication/coordinator/write/eventual-touches.ts';
 import { type EventualDeps, writeEventual } from '../replication/coordinator/write/eventual-writes.ts';
 import { requireMajorityRead } from '../replication/coordinator/write/read-level.ts';
@@ -136,7 +131,7 @@ export class KeyService implements KeyApi {
 
   private startGet(request: GetRequest, recovery?: Recovery<GetResult>): Promise<GetResult> {
     return this.isLinearizable(request.bucket)
-      ? withRecovery(readLinearizable(this.linearizable, request), recovery)
+      ? this.withRecovery(() => readLinearizable(this.linearizable, request), recovery)
       : readEventual(this.eventual, request, recovery);
   }
 
@@ -144,9 +139,10 @@ export class KeyService implements KeyApi {
   private async listNow(request: ListKeysRequest): Promise<ListKeysResult> {
     const start = (rest: ListKeysRequest) => listKeys(this.listing, this, rest);
     const restartable = new RestartableRequest(this.eventual, request, start);
-    let page = await withRecovery(start(request), restartable);
+    const startedMs = this.eventual.clock.monotonicMs();
+    let page = await this.withRecovery(() => start(request), restartable);
     while (!page.isComplete || page.isDegraded === true) {
-      const next = await restartable.restartInNewerView().catch((error: unknown) => {
+      const next = await restartable.restartInNewerView(startedMs).catch((error: unknown) => {
         if (!(error instanceof StoreError)) throw error;
       });
       if (next === undefined) break;
@@ -176,10 +172,18 @@ export class KeyService implements KeyApi {
       const details = { outcome: 'not_applied', retryable: false } as const;
       return Promise.reject(new StoreError('conflict', `${request.bucket} was deleted meanwhile`, details));
     }
-    if (request.change.kind === 'touch') return withRecovery(this.touch(request, times), recovery);
+    if (request.change.kind === 'touch') return this.withRecovery(() => this.touch(request, times), recovery);
     if (!isLinearizable) return writeEventual(this.eventual, request, batchSize, times, recovery);
-    if (request.r !== undefined) return withRecovery(this.writeLinearizableWithR(request, batchSize, times), recovery);
-    return withRecovery(writeLinearizable(this.linearizable, request, batchSize, times), recovery);
+    if (request.r !== undefined)
+      return this.withRecovery(() => this.writeLinearizableWithR(request, batchSize, times), recovery);
+    return this.withRecovery(() => writeLinearizable(this.linearizable, request, batchSize, times), recovery);
+  }
+
+  /** It costs a promise and a reading of the clock, so eventual reads and writes call the recovery themselves. */
+  private withRecovery<Result>(start: () => Promise<Result>, recovery: Recovery<Result> | undefined): Promise<Result> {
+    if (recovery === undefined) return start();
+    const startedMs = this.eventual.clock.monotonicMs();
+    return start().catch((error: unknown) => recovery.recover(error, startedMs));
   }
 
   private async writeLinearizableWithR(

@@ -29,7 +29,7 @@ export const isUninformed = ({ servingState, properties, upgradeObstacle }: Clus
   servingState.isStarting && (!properties.isInformed || upgradeObstacle() !== undefined);
 
 /** The latest epoch that this node has heard of. Its view of the ring may be older. */
-export const latestEpoch = ({ properties }: ClusterDeps): number =>
+export const latestEpoch = ({ properties }: Pick<ClusterDeps, 'properties'>): number =>
   Math.max(properties.epoch, properties.latestPeerEpoch);
 
 /** Set if this node has started without a metadata leader, and reaches no peer that could coordinate in its place. */

@@ -14,6 +14,11 @@ const WAIT_MS_MAX = 5000;
 /** With less of its timeout left, a restart would mostly turn "nothing was stored" into an unknown outcome. */
 const LEFT_SHARE_MIN = 0.1;
 
+type RestartDeps = Pick<
+  ClusterDeps,
+  'clock' | 'properties' | 'currentView' | 'noViewReason' | 'waitForEpoch' | 'partitionOf'
+>;
+
 /** The times of a write's first start. A restart keeps them, so that it stays behind a retry that has overtaken it. */
 export interface WriteTimes {
   /** In an eventual bucket: `WriteTask.arrivedAt`. */
@@ -23,13 +28,11 @@ export interface WriteTimes {
 }
 
 export interface Recovery<Result> {
-  /** Takes the error of a request, and returns the result of a restart. Errors: that one, or a restart's. */
-  recover(error: unknown): Promise<Result>;
-}
-
-/** It costs a promise and a closure, so eventual reads and writes call {@link Recovery.recover} themselves. */
-export function withRecovery<Result>(start: Promise<Result>, recovery: Recovery<Result> | undefined): Promise<Result> {
-  return recovery === undefined ? start : start.catch((error: unknown) => recovery.recover(error));
+  /**
+   * Takes the error of a request, and returns the result of a restart. Errors: that one, or a restart's. `startedMs`, on
+   * the monotonic clock, comes from the caller, so that a request which succeeds need not read the clock once more.
+   */
+  recover(error: unknown, startedMs: number): Promise<Result>;
 }
 
 /**
@@ -44,39 +47,37 @@ export class RestartableRequest<Request extends GetRequest | WriteRequest | List
 {
   arrivedAt: Timestamp | undefined;
   sent: Timestamp | undefined;
-  private readonly startedMs: number;
   private readonly propertiesEpoch: number;
   /** The view of the latest start. */
   private view: MembershipView | undefined;
 
   /** Create it just before the first start. `restart` runs the request once more, without recovery. */
   constructor(
-    private readonly deps: ClusterDeps,
+    private readonly deps: RestartDeps,
     private readonly request: Request,
     private readonly restart: (request: Request, times: WriteTimes) => Promise<Result>,
   ) {
-    this.startedMs = deps.clock.monotonicMs();
     this.propertiesEpoch = deps.properties.epoch;
     this.view = deps.currentView();
   }
 
-  async recover(error: unknown): Promise<Result> {
-    const result = this.isRestartable(error) ? await this.restartInNewerView() : undefined;
+  async recover(error: unknown, startedMs: number): Promise<Result> {
+    const result = this.isRestartable(error) ? await this.restartInNewerView(startedMs) : undefined;
     if (result === undefined) throw error;
     return result;
   }
 
   /** Undefined if the view was not outdated, or no newer one has come in time. */
-  async restartInNewerView(): Promise<Result | undefined> {
-    if (this.view === undefined || !(await this.awaitNewerView(this.view))) return undefined;
+  async restartInNewerView(startedMs: number): Promise<Result | undefined> {
+    if (this.view === undefined || !(await this.awaitNewerView(this.view, startedMs))) return undefined;
     const { deps, request } = this;
-    const leftMs = Math.floor(this.startedMs + request.timeoutMs - deps.clock.monotonicMs());
+    const leftMs = Math.floor(startedMs + request.timeoutMs - deps.clock.monotonicMs());
     if (leftMs < LEFT_SHARE_MIN * request.timeoutMs) return undefined;
     const rest = withTimeLeft(request, leftMs);
     // The write must not reach a bucket that has replaced its own meanwhile (rule bucket-stays-deleted).
     const guard = 'change' in request && { readIn: request.readIn ?? epochOf(this.propertiesEpoch) };
     this.view = deps.currentView();
-    return withRecovery(this.restart({ ...rest, ...guard }, this), this);
+    return this.restart({ ...rest, ...guard }, this).catch((error: unknown) => this.recover(error, startedMs));
   }
 
   private isRestartable(error: unknown): boolean {
@@ -85,11 +86,11 @@ export class RestartableRequest<Request extends GetRequest | WriteRequest | List
   }
 
   /** Waits until the request's owners have changed, or this node has the latest epoch that it has heard of by now. */
-  private async awaitNewerView({ epoch: failedIn }: MembershipView): Promise<boolean> {
+  private async awaitNewerView({ epoch: failedIn }: MembershipView, startedMs: number): Promise<boolean> {
     const { deps } = this;
     const latest = latestEpoch(deps);
     if (latest <= failedIn) return false;
-    const endMs = this.startedMs + Math.min(WAIT_SHARE * this.request.timeoutMs, WAIT_MS_MAX);
+    const endMs = startedMs + Math.min(WAIT_SHARE * this.request.timeoutMs, WAIT_MS_MAX);
     for (;;) {
       const view = requireView(deps);
       if (view.epoch >= latest || this.haveOwnersChanged(view, failedIn)) return true;

@@ -1,5 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { nodeId } from '../../../src/core/ids.ts';
+import { decodeContainer } from '../../../src/core/causality/container.ts';
+import { timestampMs } from '../../../src/core/causality/timestamp.ts';
+import { nodeId, objectKey, partition } from '../../../src/core/ids.ts';
+import { decodeVersion } from '../../../src/core/versions/version.ts';
+import { StoreError } from '../../../src/platform/contracts/errors.ts';
+import { RestartableRequest } from '../../../src/replication/coordinator/restartable-request.ts';
 import { GRACE_MS } from '../../../src/replication/replica/ownership.ts';
 import { connectRedis } from '../../support/cluster-redis.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
@@ -153,6 +158,50 @@ describe('a node that learns late of a change of owners (restart-in-newer-view)'
     expect(errors).toMatchObject([{ code: 'quorum-impossible' }]);
     await cluster.pass(3000);
     expect(errors[1]).toMatchObject({ code: 'quorum-impossible', details: { outcome: 'not_applied' } });
+  });
+
+  it.each([
+    { ageMs: 0, grows: false },
+    { ageMs: 50, grows: true },
+  ])('restarts a write of age $ageMs with the rest of its timeout', async ({ ageMs, grows }) => {
+    const { cluster, api, late, moving, withLateView } = await startWithLateView();
+    const [key = ''] = moving('b');
+    const { membership } = cluster.node(late);
+    const deps = {
+      clock: cluster.clock,
+      properties: membership.properties,
+      currentView: () => membership.view,
+      noViewReason: () => membership.whyNoView,
+      waitForEpoch: membership.waitForEpoch.bind(membership),
+      partitionOf: () => partition(api.ringOf('b', key).partition),
+    };
+    const startedMs = cluster.clock.monotonicMs();
+    const request = new RestartableRequest(deps, put(key, 'v', { ageMs, ...LONG }), async (rest) => ({
+      rest,
+      waitedMs: Math.ceil(cluster.clock.monotonicMs() - startedMs),
+    }));
+    const error = new StoreError('quorum-impossible', 'no quorum', { outcome: 'not_applied' });
+    const { rest, waitedMs } = await withLateView(request.recover(error, startedMs));
+    expect(waitedMs).toBeGreaterThan(0);
+    expect(rest).toMatchObject({ timeoutMs: LONG.timeoutMs - waitedMs, ageMs: grows ? ageMs + waitedMs : 0 });
+  });
+
+  it('ranks a restarted put by its first arrival', async () => {
+    const { cluster, api, late, moving } = await startWithLateView();
+    const key = moving('b', true).find((one) => !api.ringOf('b', one).owners.includes(nodeId(late))) ?? '';
+    const first = api.keys.write(put(key, 'first', { ageMs: 0, w: 1, ...LONG }));
+    await cluster.pass(300);
+    const waitingMs = cluster.node(late).membership.peerClocks.nowMs();
+    // Only a put that has read a minority ranks by its arrival.
+    const ring = api.ringOf('b', key);
+    const [reachable = ''] = ring.owners;
+    cluster.loses = (from, to, message) =>
+      from === late && to !== reachable && requestMethod(message) === METHOD.summary;
+    await cluster.settle(first);
+    await cluster.pass(100);
+    const record = cluster.store(reachable).read(ring.partition, objectKey('b', key)) ?? new Uint8Array();
+    const ranks = decodeContainer(record).siblings.flatMap(({ version }) => decodeVersion(version, 0).rank ?? []);
+    expect(ranks.map((rank) => timestampMs(rank) < waitingMs - 200)).toEqual([true]);
   });
 
   it('does not repeat a write that it has stored', async () => {

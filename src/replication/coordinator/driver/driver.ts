@@ -45,7 +45,8 @@ export interface DrivenRequest<Message, Reply, Result, Explained extends Explana
   explain?(exchanges: readonly Exchange<Message, Reply>[], outcome: Result | StoreError): Explained;
   /** If it throws, `failed` gets the error. */
   done(result: Result, explanation: Explained | undefined): void;
-  failed(error: unknown): void;
+  /** `startedMs`: when the machine was started, on the monotonic clock. */
+  failed(error: unknown, startedMs: number): void;
 }
 
 /** Runs a request's machine until the request has ended, and all its messages have an outcome. */
@@ -126,7 +127,7 @@ class Driver<Message, Reply, Result, Explained extends Explanation> implements U
   abort(error: unknown): void {
     if (error instanceof InvariantViolation || this.state !== 'running') throw error;
     this.stop('aborted');
-    this.driven.failed(error);
+    this.driven.failed(error, this.startedMs);
   }
 
   replied(exchange: OpenExchange<Message, Reply>, reply: Reply): void {
@@ -239,14 +240,17 @@ class Driver<Message, Reply, Result, Explained extends Explanation> implements U
     } catch (error) {
       // A value that cannot be decoded must fail this request, not the handling of the last reply.
       if (error instanceof InvariantViolation) throw error;
-      this.driven.failed(error);
+      this.driven.failed(error, this.startedMs);
     }
   }
 
   private fail(error: StoreError): void {
     const { code, message, details } = error;
     const explain = this.end(error);
-    this.driven.failed(explain ? new StoreError(code, message, { ...details, explain }, { cause: error }) : error);
+    this.driven.failed(
+      explain ? new StoreError(code, message, { ...details, explain }, { cause: error }) : error,
+      this.startedMs,
+    );
   }
 
   /** Returns the explanation, if the client has asked for one. */

@@ -84,14 +84,14 @@ class ClientRead implements DrivenRequest<ReadMessage, ReadReply, ReadOutcome, R
 
   done(outcome: ReadOutcome, explanation: ReadExplanation | undefined): void {
     const error = missedConversion(this.deps, this.read.view, this.read.key, outcome.container);
-    if (error !== undefined) return this.failed(error);
+    if (error !== undefined) return this.reject(error);
     const result = resultOf(this.deps, this.read, this.request.dot, outcome);
     this.resolve(explanation === undefined ? result : { ...result, explanation });
   }
 
-  failed(error: unknown): void {
+  failed(error: unknown, startedMs: number): void {
     if (this.recovery === undefined) this.reject(error);
-    else this.resolve(this.recovery.recover(error));
+    else this.resolve(this.recovery.recover(error, startedMs));
   }
 }
 

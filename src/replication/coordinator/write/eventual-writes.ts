@@ -81,7 +81,7 @@ function runLwwWrite(
   return runWrite(deps, request, task).catch(async (error: unknown) => {
     const isFull =
       error instanceof StoreError && error.code === 'sibling-limit' && error.details.outcome === 'not_applied';
-    if (!isFull) return recovery?.recover(error) ?? Promise.reject(error);
+    if (!isFull) return recovery?.recover(error, endMs - task.timeoutMs) ?? Promise.reject(error);
     // The pauses grow with the time waited, since there may be no leader.
     const leftMs = endMs - clock.monotonicMs();
     await sleep(clock, Math.max(0, Math.min(leftMs, Math.max(LWW_RETRY_MS_MIN, (task.timeoutMs - leftMs) / 4))));
@@ -135,9 +135,9 @@ class DrivenWrite implements DrivenRequest<WriteMessage, WriteReply, AppliedWrit
     this.resolve(resultOf(deps, this.task.view, machine.write, applied, explanation));
   }
 
-  failed(error: unknown): void {
+  failed(error: unknown, startedMs: number): void {
     if (this.recovery === undefined) this.reject(error);
-    else this.resolve(this.recovery.recover(error));
+    else this.resolve(this.recovery.recover(error, startedMs));
   }
 }
 
