@@ -255,7 +255,10 @@ export class History {
     return operation === undefined ? undefined : this.byOperation.get(operation)?.sent;
   }
 
-  /** Whether the put has several copies, and so many others had followed by then that its receipt may be gone. */
+  /**
+   * Whether the put has several copies, and so many others had followed by then that its receipt may be gone. Only other
+   * hedges evict the mark of a hedge.
+   */
   mayBeForgotten(operation: number, byMs: number): boolean {
     const [first, ...later] = this.eventsOfOperation(operation);
     if (first === undefined || later.length === 0) return false;
@@ -265,7 +268,7 @@ export class History {
     const isHedge = ({ write }: WriteEvent): boolean => write?.attempt === 'retry';
     const hasMark = later.length === 1 && acknowledged.length === 1 && acknowledged.every(isHedge);
     const others = this.eventsOf(first.key).filter(
-      (one) => isForwarded(one) && one.atMs >= sinceMs && one.atMs <= byMs,
+      (one) => isForwarded(one) && (!hasMark || isHedge(one)) && one.atMs >= sinceMs && one.atMs <= byMs,
     );
     return new Set(others.map((event) => event.operation)).size > (hasMark ? MARKED_KEPT : RECEIPTS_KEPT);
   }

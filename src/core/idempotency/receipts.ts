@@ -11,7 +11,7 @@
  * An earlier copy of a write may be stored at an owner that is paused or cut off, and arrive after any number of later
  * writes. So the receipt of a retry has a *mark*, and the latest {@link MARKED_KEPT} with a mark stay too, however many
  * others follow them (rule retries-stay-remembered). A forwarding node's hedge or failover is a retry as well, and its
- * marks are counted apart too.
+ * marks are counted apart too, unless the put has a client's name: see {@link hasFewRetries}.
  *
  * Why does a write inherit these receipts even after their timeout? An owner that has stored a copy in time, and was then paused,
  * brings it any time later. Without the receipt, that copy would be a sibling, or outlive a delete. So a write omits
@@ -100,6 +100,13 @@ function quotaOfEachSort(quota: number, markedQuota: number): (receipt: EncodedR
     return (isGenerated ? forwarded++ : clients++) < quota || isAmongMarked;
   };
 }
+
+/**
+ * Whether the hedge of a put with a client's name may get a mark, which is the same as that of a retry. Why not always?
+ * After 64 callers have retried, the next hedge would evict a retry, whose abandoned attempt could erase a later value.
+ */
+export const hasFewRetries = (receipts = NO_RECEIPTS): boolean =>
+  receipts.filter(({ isRetry, isGenerated }) => isRetry && !isGenerated).length < RECEIPTS_KEPT;
 
 /** Those of a write's inherited receipts that stay only because of their marks. */
 export function keptAsRetries(inherited: readonly EncodedReceipt[]): readonly EncodedReceipt[] {

@@ -44,9 +44,9 @@ async function start() {
       for (const i of times(callers)) await write(other, keyed(`c${i}`, 500));
     },
     /** The stalled owner stores a forwarded put, and another owner its hedge. */
-    async hedge() {
+    async hedge(request = put('k', 'hedged')) {
       withholdWrites();
-      await write(outsider, put('k', 'hedged'));
+      await write(outsider, request);
       expect(receiptsAt(stalled).flat()).toHaveLength(1);
       cutOff();
     },
@@ -65,6 +65,7 @@ type Started = Awaited<ReturnType<typeof start>>;
 describe.each([
   ['48 abandoned attempts', ({ abandonAndRetry }: Started) => abandonAndRetry(48)],
   ['the first copy of a hedged put', ({ hedge }: Started) => hedge()],
+  ['the first copy of a hedged put with a key', ({ hedge, keyed }: Started) => hedge(keyed('hedged', 0))],
 ])('%s', (_, leaveCopies) => {
   async function afterLaterWrites(last = remove('k')) {
     const started = await start();
@@ -144,7 +145,10 @@ it('only the hedge of a forwarded put has a mark, which goes once no copy can ar
   expect(marks()).toBe(0);
 });
 
-it('hedges never push out the retry of a client', async () => {
+it.each([
+  ['without a key', 1 + 1 + 64, () => ({})],
+  ['with a key', 8, (i: number) => ({ idempotencyKey: `put ${i}`, ageMs: 0 })],
+])('hedges of puts %s never push out the retry of a client', async (_, marks, optionsOf) => {
   const { other, outsider, write, keyed, read, cluster, receiptsAt } = await start();
   await write(other, keyed('retried', 500));
   for (const i of times(9)) await write(other, keyed(`keyed ${i}`, 0));
@@ -157,15 +161,15 @@ it('hedges never push out the retry of a client', async () => {
   };
   for (const i of times(70)) {
     hasLost = false;
-    await write(outsider, put('k', `${i}`, { timeoutMs: 10_000 }));
+    await write(outsider, put('k', `${i}`, { timeoutMs: 10_000, ...optionsOf(i) }));
   }
   cluster.loses = () => false;
   await cluster.pass(100);
   expect(
     receiptsAt(other)
       .flat()
-      .filter((one) => one.isGenerated && one.isRetry),
-  ).toHaveLength(1 + 64);
+      .filter((one) => one.isRetry),
+  ).toHaveLength(marks);
   await write(other, keyed('retried', 0));
   expect(await read()).toEqual(['69']);
 });

@@ -170,7 +170,7 @@ class RaceChecker {
       ({ key, dot, write }) =>
         key === this.race.key && write?.attempt === 'retry' && put.copies.some((copy) => sameDot(copy, dot)),
     );
-    const later = this.race.writes.filter((other) => other !== put && endOf(other) >= put.beganMs);
+    const later = this.race.writes.filter((other) => other !== put && !isKeyed(other) && endOf(other) >= put.beganMs);
     const isForgotten = hedges.some(({ dot }) => isLate(dot)) && later.length > RECEIPTS_KEPT;
     return isForgotten ? 'eight later puts were forwarded' : undefined;
   }

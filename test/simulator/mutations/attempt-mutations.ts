@@ -133,6 +133,20 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
     ...MARKS,
   },
   {
+    name: 'the hedge of a put with an Idempotency-Key has no mark',
+    file: 'replication/coordinator/write/write-machine.js',
+    find: 'hasFewRetries(this.write.receipts)',
+    replace: 'false',
+    ...MARKS,
+  },
+  {
+    name: 'the hedges of puts with an Idempotency-Key push out retries',
+    file: 'replication/coordinator/write/write-machine.js',
+    find: 'hasFewRetries(this.write.receipts)',
+    replace: 'true',
+    ...MARKS,
+  },
+  {
     name: 'the marks of forwarded puts push out those of clients',
     file: 'core/idempotency/receipts.js',
     find: 'isGenerated ? hedges++ : retries++',

@@ -1,7 +1,8 @@
 import type { DotSet } from '../../../core/causality/dot-set.ts';
 import { NO_TIMESTAMP } from '../../../core/causality/timestamp.ts';
 import type { KeySummary } from '../../../core/contexts/key-summary.ts';
-import { forwardedName, isForwardedName } from '../../../core/idempotency/forwarded-name.ts';
+import { forwardedName } from '../../../core/idempotency/forwarded-name.ts';
+import { hasFewRetries } from '../../../core/idempotency/receipts.ts';
 import type { NodeId } from '../../../core/ids.ts';
 import { invariant } from '../../../core/invariant.ts';
 import { requiredBy } from '../../../core/quorum/quorum-spec.ts';
@@ -335,11 +336,13 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   }
 
   /**
-   * Whether the next copy of a put that this node has named is a hedge or failover after a copy that may be stored. Its
-   * receipt then gets a mark (rule retries-stay-remembered).
+   * Whether the next copy of a put is a hedge or failover that gets a mark (rule retries-stay-remembered). Under a
+   * client's name, that mark could evict those of retries, so the put's own read must have shown that the key has few.
    */
   private get isOwnRetry(): boolean {
-    return this.attempts.mayHaveStored && isForwardedName(this.write.idempotencyKey ?? '');
+    const { policy, write } = this.task;
+    if (!policy.isRanked || !this.attempts.mayHaveStored) return false;
+    return write.idempotencyKey === undefined || (policy.readsFirst && hasFewRetries(this.write.receipts));
   }
 
   /** Whether several coordinators may get the write. */
