@@ -53,6 +53,7 @@ export type {
   OperationOptions,
   TextSet,
 } from './client/crdts.ts';
+export type { DegradeOptions } from './client/degrade/degrade-options.ts';
 export {
   type BatchItem,
   type BatchResult,

@@ -2,6 +2,7 @@ import { isDate } from 'node:util/types';
 import type { CountLevel, QuorumLevel } from '../core/quorum/quorum-spec.ts';
 import { nearestWord } from '../core/text/nearest-word.ts';
 import { badOption, type ClientError } from './client-error.ts';
+import { checkDegrade, type DegradeOptions } from './degrade/degrade-options.ts';
 import type { PostResult, ReadResult, Sibling } from './results.ts';
 
 export interface ClientOptions {
@@ -64,7 +65,7 @@ export interface CallOptions extends SignalOption {
   readonly sloppy?: boolean | undefined;
 }
 
-export interface ReadOptions extends CallOptions {
+export interface ReadOptions extends CallOptions, DegradeOptions {
   /** How many replicas must respond. `put` and `delete` ignore it: their option is `writeR`. */
   readonly r?: QuorumLevel | undefined;
   readonly pr?: QuorumLevel | undefined;
@@ -72,7 +73,7 @@ export interface ReadOptions extends CallOptions {
   readonly dot?: string | undefined;
 }
 
-export interface DeleteOptions extends CallOptions {
+export interface DeleteOptions extends CallOptions, DegradeOptions {
   /**
    * The write's parameter `r`: without a `context`, it replaces only what so many replicas have. With a number or `one`,
    * the client adds no idempotency key, and does not retry. Writes ignore the option `r`, so that they can share their
@@ -148,7 +149,8 @@ export interface TouchOptions
 }
 
 /** The options of `patch` and `merge`. Without `ttl` and `expires`, the value keeps its expiry. */
-export interface PatchOptions extends Omit<PutOptions, 'contentType' | 'meta' | 'ifAbsent' | 'writeR'> {}
+export interface PatchOptions
+  extends Omit<PutOptions, 'contentType' | 'meta' | 'ifAbsent' | 'writeR' | 'degrade' | 'onDegraded'> {}
 
 /** The options of the read and the write of an update. */
 export interface UpdateOptions
@@ -236,11 +238,12 @@ export function namesOf<Type>() {
 
 const RANGE = ['prefix', 'start', 'end'] as const;
 const EVERY_CALL = ['timeoutMs', 'sloppy', 'signal'] as const;
-const OF_WRITE = ['w', 'pw', 'contentType', 'meta', 'ttl', 'expires'] as const;
+const DEGRADE = ['degrade', 'onDegraded'] as const;
+const OF_WRITE = ['w', 'pw', 'contentType', 'meta', 'ttl', 'expires', ...DEGRADE] as const;
 
 const OPTIONS = {
   client: namesOf<ClientOptions>()('deadlineMs', 'ringAware', 'batch', 'hedge', 'retryWrites', 'token', 'ca'),
-  read: namesOf<ReadOptions>()('r', 'pr', 'dot', ...EVERY_CALL),
+  read: namesOf<ReadOptions>()('r', 'pr', 'dot', ...DEGRADE, ...EVERY_CALL),
   write: namesOf<PutOptions>()(
     ...OF_WRITE,
     'context',
@@ -253,7 +256,7 @@ const OPTIONS = {
   patch: namesOf<PatchOptions>()('w', 'pw', 'ttl', 'expires', 'context', 'idempotencyKey', 'ifMatch', ...EVERY_CALL),
   update: namesOf<UpdateOptions>()('r', 'pr', ...OF_WRITE, 'keep', 'attempts', ...EVERY_CALL),
   batch: namesOf<BatchOptions>()('r', 'pr', 'w', 'pw', 'ttl', ...EVERY_CALL),
-  touch: namesOf<TouchOptions>()('ttl', 'expires', 'r', 'w', 'pw', 'ifMatch', ...EVERY_CALL),
+  touch: namesOf<TouchOptions>()('ttl', 'expires', 'r', 'w', 'pw', 'ifMatch', ...DEGRADE, ...EVERY_CALL),
   keys: namesOf<KeysOptions>()(...RANGE, 'reverse', 'r', 'timeoutMs', 'partial', 'signal'),
   list: namesOf<ListOptions>()(
     ...RANGE,
@@ -330,7 +333,7 @@ const UNSUPPORTED = {
     'update sets its own for each attempt: use patch to apply a change once, or put with a condition',
   ],
   batch: [
-    ['context', 'ifMatch', 'ifAbsent', 'idempotencyKey', 'dot', 'writeR'],
+    ['context', 'ifMatch', 'ifAbsent', 'idempotencyKey', 'dot', 'writeR', 'degrade'],
     'it cannot apply to all items of a batch',
   ],
 } as const;
@@ -351,6 +354,7 @@ export function checkConditions(options: object, kind: keyof typeof UNSUPPORTED)
   for (const name of names)
     if (given[name] && !(isResult && RESULT_FIELDS.includes(name)))
       throw badOption(`${name}: expected none, since ${reason}`);
+  checkDegrade(given);
   if (kind === 'read') return;
   checkBoolean('keepTtl', given.keepTtl);
   if (given.keep && kind !== 'update') throw badOption('keep: expected none, since only update reads what it replaces');

@@ -3,6 +3,7 @@ import { setTimeout } from 'node:timers/promises';
 import { levelWord } from '../core/quorum/quorum-spec.ts';
 import { messageOf } from '../platform/contracts/errors.ts';
 import { headerBytes } from '../platform/encoding/header-text.ts';
+import { type Call, isLocalQuery, type Query } from './call.ts';
 import {
   checkOptions,
   expiryIn,
@@ -12,8 +13,10 @@ import {
   type TouchOptions,
 } from './call-options.ts';
 import { badArgument, ClientError } from './client-error.ts';
-import { isOfLinearizable, sentConditions } from './conditions.ts';
+import { isConditional, isOfLinearizable, sentConditions } from './conditions.ts';
 import { definedEntries } from './defined-fields.ts';
+import type { DegradeOptions } from './degrade/degrade-options.ts';
+import { Degrader } from './degrade/degrader.ts';
 import { badResponse, documentOf, type NodeResponse, problemOf, writeProblemOf } from './requests/response.ts';
 import type { Transport, TransportRequest } from './requests/transport.ts';
 import type { KeyUse } from './routing/node-order.ts';
@@ -39,10 +42,14 @@ type Method = TransportRequest['method'];
 
 /** Converts the client's calls into requests. Errors: {@link ClientError}, for problem documents too. */
 export class ClientCalls {
+  private readonly degrader: Degrader;
+
   constructor(
     private readonly transport: Transport,
     private readonly deadlineMs: number,
-  ) {}
+  ) {
+    this.degrader = new Degrader(transport, this.send.bind(this));
+  }
 
   /** All nodes that the client knows, in the order in which a request for this use asks them. */
   urlsFor(use: KeyUse): readonly string[] {
@@ -92,7 +99,7 @@ export class ClientCalls {
     const returnvalue = returnsValue || undefined;
     const keepttl = options.keepTtl || undefined;
     const ofValue = { r, w, pw, sloppy, ttl: options.ttl, expires: expiryIn(options), keepttl, returnvalue, prefix };
-    const response = await this.send({
+    const call = {
       method,
       path,
       query: method === 'DELETE' ? { r, w, pw, sloppy } : ofValue,
@@ -104,7 +111,9 @@ export class ClientCalls {
       hasIdempotencyKey: idempotencyKey !== undefined && idempotencyKey !== null,
       firstSentMs,
       isFirstAttempt: options.isFirstAttempt,
-    });
+    };
+    // A conditional write needs a linearizable bucket, and so a majority.
+    const response = await this.sendForKey(call, options.degrade && isConditional(options) ? {} : options);
     if (response.status > 300) throw writeProblemOf(response);
     return response;
   }
@@ -154,9 +163,13 @@ export class ClientCalls {
     return timeoutMs === undefined ? this.deadlineMs : timeoutMs + GRACE_MS;
   }
 
+  sendForKey(call: Call, options: DegradeOptions): Promise<NodeResponse> {
+    return options.degrade ? this.degrader.send(call, this.deadlineOf(call), options) : this.send(call);
+  }
+
   send(call: Call, deadlineMs = this.deadlineOf(call)): Promise<NodeResponse> {
     const { path, query = {}, headers = {}, use, timeoutMs } = call;
-    const isLocal = [query.r, query.pr, query.w, query.pw].some((level) => levelWord(level) === 'local_quorum');
+    const isLocal = isLocalQuery(query);
     return this.transport.send({
       method: call.method,
       target: `${path}${queryString(query)}`,
@@ -172,6 +185,8 @@ export class ClientCalls {
       hasIdempotencyKey: call.hasIdempotencyKey,
       firstSentMs: call.firstSentMs,
       isFirstAttempt: call.isFirstAttempt,
+      endsAtMissedQuorum: call.endsAtMissedQuorum,
+      followsMissedQuorum: call.followsMissedQuorum,
     } satisfies Record<keyof TransportRequest, unknown>);
   }
 }
@@ -186,14 +201,6 @@ export type SentOptions = PutOptions &
   KeepTtlOption &
   Pick<TouchOptions, 'r'> &
   Partial<Omit<WriteId, 'idempotencyKey'>>;
-
-type Query = Readonly<Record<string, string | number | boolean | undefined>>;
-
-interface Call extends Omit<TransportRequest, 'target' | 'headers' | 'deadlineMs'> {
-  readonly path: string;
-  readonly query?: Query;
-  readonly headers?: TransportRequest['headers'];
-}
 
 /** Errors: {@link ClientError} `bad-header` for values that no header can carry. */
 function writeHeaders(options: PutOptions): Readonly<Record<string, string>> {

@@ -29,7 +29,7 @@ export interface ReadPiece extends Piece {
   readonly expires?: string;
 }
 
-export type PieceOptions = Omit<PutOptions, 'context' | 'contentType' | 'meta'>;
+export type PieceOptions = Omit<PutOptions, 'context' | 'contentType' | 'meta' | 'degrade' | 'onDegraded'>;
 
 type CollectionTarget = KeyTarget & { readonly key: string };
 

@@ -36,6 +36,7 @@ import { ClusterAdmin } from './cluster-admin.ts';
 import { Collection } from './collection.ts';
 import { isConditional, optionsFor } from './conditions.ts';
 import { Counter, FieldMap, handleName, type MergedKey, TextSet, turnOfOperation } from './crdts.ts';
+import { degradedAsOne } from './degrade/degrade-options.ts';
 import type { TurnKind } from './key-line.ts';
 import { KeyOrder } from './key-order.ts';
 import {
@@ -150,7 +151,8 @@ export class QuorateClient extends ClusterAdmin {
   async get(bucket: string, key: string, options: ReadOptions = {}): Promise<ReadResult> {
     checkCall(options, 'read');
     const alone = (call: ReadOptions) => this.getAlone(targetOf(bucket, key), call);
-    if (this.isBatching && options.dot === undefined) return readInBatch(this.keyOrder, bucket, key, options, alone);
+    if (this.isBatched(options) && options.dot === undefined)
+      return readInBatch(this.keyOrder, bucket, key, options, alone);
     return this.keyOrder.run(bucket, [key], 'read', options, alone);
   }
 
@@ -158,8 +160,8 @@ export class QuorateClient extends ClusterAdmin {
     const { r, pr, sloppy, dot, timeoutMs, signal } = options;
     const use = { bucket, key };
     const query = { r, pr, sloppy, dot };
-    const response = await this.calls.send({ method: 'GET', path, query, timeoutMs, signal, use, hedgeAs: 'read' });
-    return readResult(response, `${bucket}/${key}`);
+    const call = { method: 'GET', path, query, timeoutMs, signal, use, hedgeAs: 'read' } as const;
+    return readResult(await this.calls.sendForKey(call, options), `${bucket}/${key}`);
   }
 
   /**
@@ -265,7 +267,7 @@ export class QuorateClient extends ClusterAdmin {
   private async sendPatch(bucket: string, key: string, sent: SentPatch, options: PatchOptions): Promise<PatchResult> {
     checkCall(options, 'patch');
     const [target, body] = [targetOf(bucket, key), Buffer.from(patchText(sent))];
-    const call = { ...options, r: undefined, meta: undefined, contentType: PATCH_TYPES[sent.op] };
+    const call = { ...options, r: undefined, meta: undefined, degrade: false, contentType: PATCH_TYPES[sent.op] };
     const send = (name: WriteId) => this.calls.write('PATCH', target, { ...call, ...name }, { body }, true);
     const response = await this.keyOrder.run(bucket, [key], 'exclusive', call, () =>
       writeOnce(send, call.idempotencyKey),
@@ -289,13 +291,15 @@ export class QuorateClient extends ClusterAdmin {
   ): Promise<UpdateResult<Next>>;
   async update(bucket: string, key: string, next: UpdateFunction, options: UpdateOptions = {}): Promise<ReadResult> {
     checkCall(options, 'update');
-    return this.keyOrder.run(bucket, [key], 'exclusive', options, (call, admitLaterCalls) => {
-      const alone = (sent: ReadOptions) => this.getAlone(targetOf(bucket, key), { ...sent, dot: undefined });
-      const read = () => (this.isBatching ? readInBatch(this.batcher, bucket, key, call, alone) : alone(call));
-      const write = updateWriter(this.calls, targetOf(bucket, key), call);
-      const { signal, attempts } = call;
-      return updateKey(next, { read, write, admitLaterCalls, signal, attempts }, this.updates, `${bucket}/${key}`);
-    });
+    return this.keyOrder.run(bucket, [key], 'exclusive', options, (inTurn, admitLaterCalls) =>
+      degradedAsOne(inTurn, (call) => {
+        const alone = (sent: ReadOptions) => this.getAlone(targetOf(bucket, key), { ...sent, dot: undefined });
+        const read = () => (this.isBatched(call) ? readInBatch(this.batcher, bucket, key, call, alone) : alone(call));
+        const write = updateWriter(this.calls, targetOf(bucket, key), call);
+        const { signal, attempts } = call;
+        return updateKey(next, { read, write, admitLaterCalls, signal, attempts }, this.updates, `${bucket}/${key}`);
+      }),
+    );
   }
 
   /**
@@ -353,9 +357,9 @@ export class QuorateClient extends ClusterAdmin {
         const alone = async (name: Partial<WriteId>): Promise<ReadResult> =>
           readResult(await this.calls.write('POST', target, { ...callOptions, ...name }, encoded, returnsValue), path);
         const send = async (name: Partial<WriteId>): Promise<ReadResult> => {
-          // Writes in a batch return no value.
-          if (returnsValue || this.isAlone(name)) return alone(name);
           const call = { ...callOptions, ...name };
+          // Writes in a batch return no value.
+          if (returnsValue || !this.isBatched(call)) return alone(name);
           const written = await writeInBatch(this.batcher, bucket, updateItem(key, sent, call), call, () =>
             alone(name),
           );
@@ -383,11 +387,11 @@ export class QuorateClient extends ClusterAdmin {
     itemOf: (options: SentOptions) => SentItem,
     alone: (options: SentOptions) => Promise<WriteResult>,
   ): Promise<WriteResult> {
-    if (this.isBatching && !this.isRetried(options))
+    if (this.isBatched(options) && !this.isRetried(options))
       return writeInBatch(this.keyOrder, bucket, itemOf(options), options, alone);
     // A retry would follow the later calls in its batch, so those wait until this write has ended.
     const send = (call: SentOptions) =>
-      this.isAlone(call) ? alone(call) : writeInBatch(this.batcher, bucket, itemOf(call), call, alone);
+      this.isBatched(call) ? writeInBatch(this.batcher, bucket, itemOf(call), call, alone) : alone(call);
     return this.keyOrder.run(bucket, [key], 'exclusive', options, (call) => this.withRetries(call, send));
   }
 
@@ -396,9 +400,9 @@ export class QuorateClient extends ClusterAdmin {
     return isKeyed || isConditional(options) || (this.retryWrites && !mayReadMinority(options));
   }
 
-  /** A retry of known age must send its own `Idempotency-Age`, which an item of a batch cannot. */
-  private isAlone({ firstSentMs }: SentOptions): boolean {
-    return !this.isBatching || firstSentMs !== undefined;
+  /** An item of a batch can neither send its own `Idempotency-Age`, as a retry of known age must, nor lower its quorum. */
+  private isBatched({ firstSentMs, degrade }: SentOptions): boolean {
+    return this.isBatching && firstSentMs === undefined && !degrade;
   }
 
   /** Retries a write while its outcome is unknown, if its options or the client's call for that. */

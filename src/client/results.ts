@@ -20,6 +20,8 @@ export interface AnswerFacts {
   readonly quorum?: string;
   readonly epoch?: number;
   readonly node?: string;
+  /** Set if the option `degrade` has lowered the quorum to one replica. */
+  readonly degraded?: true;
 }
 
 export interface WriteResult {
@@ -121,12 +123,13 @@ export function writeResult(response: NodeResponse): WriteResult {
   };
 }
 
-export function factsOf({ headers }: NodeResponse): AnswerFacts {
+export function factsOf({ headers, isDegraded }: NodeResponse): AnswerFacts {
   const epoch = headers.get('quorate-epoch');
   return definedFields({
     quorum: headers.get('quorate-quorum'),
     epoch: epoch === undefined ? undefined : Number(epoch),
     node: headers.get('quorate-node'),
+    degraded: isDegraded || undefined,
   });
 }
 

@@ -33,7 +33,7 @@ export interface AttemptListener extends Alarms {
 }
 
 /** How long a node may be silent before it is probed, and how long it then has to respond to the probe. */
-const SILENCE_MS = 250;
+export const SILENCE_MS = 250;
 /** The fraction of a short call's time that one node gets, so that some is left for others. */
 const SILENCE_SHARE = 1 / 8;
 /** Data in flight gives no sign of progress: 1 s for each MiB, as the nodes themselves calculate. */

@@ -11,6 +11,8 @@ export interface NodeResponse extends HttpResponse {
   readonly isUnsent?: boolean;
   /** Whether an earlier attempt at the same request may have been applied. */
   readonly followsUnknown?: boolean;
+  /** Whether the option `degrade` has lowered the request's quorum. */
+  readonly isDegraded?: boolean;
 }
 
 export type Fields = Readonly<Record<string, unknown>>;

@@ -31,6 +31,10 @@ export interface RoundRequest extends NodeRequest {
   readonly firstSentMs?: number | undefined;
   /** Whether no node can have applied a write with its `Idempotency-Key` when the round begins. Default: one may. */
   readonly isFirstAttempt?: boolean | undefined;
+  /** A node's report of a missed quorum ends the call: the caller chooses the next node. */
+  readonly endsAtMissedQuorum?: boolean | undefined;
+  /** Another node has missed a quorum, so the caller does not wait for nodes that hang, are down or are starting. */
+  readonly followsMissedQuorum?: boolean | undefined;
 }
 
 export interface RoundNodes {
@@ -59,7 +63,8 @@ export const NODE_FAILED: ReadonlySet<string> = new Set([
 export const isTimeout = ({ problem }: ClientError): boolean => problem.status === 504;
 
 /** The node has not reached the quorum of the request, or knows that it cannot. */
-export const lacksQuorum = (error: ClientError): boolean => error.code === 'quorum-impossible' || isTimeout(error);
+export const lacksQuorum = ({ code }: ClientError): boolean =>
+  code === 'quorum-impossible' || code === 'quorum-not-met' || code === 'deadline-exceeded';
 
 /**
  * The pause between two rounds over all nodes. Heartbeats come every 300 ms: by then the nodes know that one is back.
@@ -114,12 +119,25 @@ export class Round {
   advance(): void {
     const isStuck = this.writer === undefined && [...this.running].every(({ isHung }) => isHung);
     if (isStuck && this.mayAsk()) return void this.askNext();
-    const givesUp = isStuck && this.running.size > 0 && this.rejections.length > 0;
-    if (givesUp && this.rejections.some(lacksQuorum)) this.pauseMs = undefined;
-    if (givesUp || this.isFinal) this.dropUnpromising();
+    if (this.isFinal) this.dropUnpromising();
+    else if (isStuck && (this.rejections.length > 0 || this.isQuorumMissed)) this.cancelHanging();
     if (this.running.size > 0) return;
     invariant(this.error !== undefined, 'there is a node to ask');
-    this.finish(this.error, this.isFinal || this.deadline.isExpired ? undefined : this.pauseMs);
+    const isOverloaded = this.rejections.some(({ code }) => code === 'overloaded');
+    const isLast = this.isFinal || this.deadline.isExpired || (this.request.followsMissedQuorum && !isOverloaded);
+    this.finish(this.error, isLast ? undefined : this.pauseMs);
+  }
+
+  private get isQuorumMissed(): boolean {
+    return this.request.followsMissedQuorum === true || this.rejections.some(lacksQuorum);
+  }
+
+  /** Each attempt then ends with its own error, which says whether its node may have the write. */
+  private cancelHanging(): void {
+    for (const { attempt } of this.running) {
+      if (this.rejections.some(lacksQuorum)) this.pauseMs = undefined;
+      attempt.cancel();
+    }
   }
 
   private mayAsk(): boolean {
@@ -139,7 +157,7 @@ export class Round {
       ended: (result: AttemptResult) => this.ended(running, result),
     };
     // After a missed quorum, the last node may well hang. Its handshake keeps the outcome known.
-    const hasOthers = this.urls.length > 0 || this.running.size > 0 || this.rejections.some(lacksQuorum);
+    const hasOthers = this.urls.length > 0 || this.running.size > 0 || this.isQuorumMissed;
     const isMarked = this.request.isFirstAttempt === true && this.mayHaveApplied.size === 0;
     const request = withAge(this.request, isMarked);
     const attempt = new Attempt(this.nodes.node(url), request, this.deadline, listener, hasOthers);
@@ -219,7 +237,7 @@ export class Round {
     else if (problem !== undefined && isNodeFailure(this.request, problem)) this.nodeFailed(running, result, problem);
     else {
       // Whether a write is retried after its timeout is for the caller to decide.
-      if (problem !== undefined && isTimeout(problem)) this.nodes.order.failed(url);
+      if (problem !== undefined && (isTimeout(problem) || lacksQuorum(problem))) this.nodes.order.failed(url);
       else if (!(result instanceof ClientError)) this.served(result);
       if (problem === undefined)
         return this.finish(this.mayHaveApplied.size > 1 ? afterUnknown(result) : result, undefined);
@@ -250,7 +268,7 @@ export class Round {
     if (running === this.hedge && late !== undefined && !late.isHung) this.hedgeFor(late);
   }
 
-  /** Keeps only the attempts whose node has the request, and does not hang. */
+  /** After a final error, only attempts whose node has the request and does not hang are worth waiting for. */
   private dropUnpromising(): void {
     for (const running of this.running) {
       const { attempt, isHung } = running;
@@ -304,8 +322,9 @@ export function isUnknown(result: AttemptResult | undefined): boolean {
 }
 
 /** Whether another node may serve what this one has not. */
-function isNodeFailure({ isRead }: NodeRequest, error: ClientError): boolean {
+function isNodeFailure({ isRead, endsAtMissedQuorum }: RoundRequest, error: ClientError): boolean {
   const { code, status = 0, outcome } = error.problem;
+  if (endsAtMissedQuorum && lacksQuorum(error)) return false;
   if (NODE_FAILED.has(code)) return true;
   return status >= 500 && (isRead || (outcome === 'not_applied' && !isTimeout(error)));
 }

@@ -114,11 +114,13 @@ function roundRequestOf(call: TransportRequest): RoundRequest {
     isIdempotent,
     firstSentMs,
     isFirstAttempt,
+    endsAtMissedQuorum: call.endsAtMissedQuorum,
+    followsMissedQuorum: call.followsMissedQuorum,
   };
 }
 
 /** If the earlier round may have applied a write, an error of the later one does not change that. */
-function combined(earlier: AttemptResult, later: AttemptResult): AttemptResult {
+export function combined(earlier: AttemptResult, later: AttemptResult): AttemptResult {
   if (!isUnknown(earlier)) return later;
   return problemIn(later) === undefined ? afterUnknown(later) : earlier;
 }

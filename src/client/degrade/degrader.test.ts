@@ -1,0 +1,127 @@
+/** What the option `degrade` sends, to nodes that respond as each test says. */
+import { afterEach, describe, expect, it } from 'vitest';
+import {
+  type CannedAnswer,
+  CannedServer,
+  closedAddress,
+  FACTS,
+  problem,
+  type RecordedRequest,
+} from '../../../test/support/canned-server.ts';
+import type { ClientOptions } from '../call-options.ts';
+import { QuorateClient } from '../quorate-client.ts';
+
+const servers: CannedServer[] = [];
+afterEach(() => Promise.all(servers.splice(0).map((server) => server.stop())));
+
+const DEGRADE = { degrade: true } as const;
+const REFUSED = problem(503, 'quorum-impossible', 'Quorum impossible', '1 of 2', { outcome: 'not_applied' });
+const UNKNOWN = problem(504, 'quorum-not-met', 'Quorum not met', '1 of 2', { outcome: 'unknown' });
+const NOT_READY = problem(503, 'not-ready', 'Not ready', 'starting', { outcome: 'not_applied' });
+const OVERLOADED = problem(429, 'overloaded', 'Overloaded', 'full', { outcome: 'not_applied' });
+const WRITTEN: CannedAnswer = { status: 204, headers: FACTS };
+const WRITTEN_BY_ONE: CannedAnswer = { status: 204, headers: { ...FACTS, 'quorate-quorum': 'w=1/1; owners=1' } };
+
+/**
+ * Nodes that respond so to a write with its usual quorum, serve one with `w=1`, and hide their views. `log`: the
+ * writes, each with the index of its node.
+ */
+async function start(usual: readonly CannedAnswer[], options: ClientOptions = { retryWrites: true }) {
+  const log: string[] = [];
+  const writes: RecordedRequest[] = [];
+  for (const [i, answer] of usual.entries()) {
+    const respond = (request: RecordedRequest): CannedAnswer => {
+      if (request.method === 'GET') return { status: 404 };
+      log.push(`${i} ${request.target.split('?')[1] ?? 'usual'}`);
+      writes.push(request);
+      return request.target.includes('w=1') ? WRITTEN_BY_ONE : answer;
+    };
+    servers.push(await CannedServer.start(respond));
+  }
+  const urls = servers.map(({ address }) => address);
+  return { client: new QuorateClient(urls, options), urls, log, writes };
+}
+
+const agesOf = (writes: readonly RecordedRequest[]) => writes.map(({ headers }) => Number(headers['idempotency-age']));
+
+describe('a keyed write', () => {
+  it('lowers only `w` once every node has refused it, and is still a first attempt', async () => {
+    const { client, log, writes } = await start([REFUSED, REFUSED]);
+    expect((await client.put('b', 'k', 'v', DEGRADE)).facts.degraded).toBe(true);
+    expect([log, agesOf(writes)]).toEqual([
+      ['0 usual', '1 usual', '0 w=1'],
+      [0, 0, 0],
+    ]);
+  });
+
+  it('goes with its key and an age to the node that may have stored it', async () => {
+    const { client, log, writes } = await start([REFUSED, UNKNOWN, REFUSED]);
+    await client.put('b', 'k', 'v', DEGRADE);
+    expect(log).toEqual(['0 usual', '1 usual', '2 usual', '1 w=1']);
+    expect(agesOf(writes).map((ageMs) => ageMs > 0)).toEqual([false, false, true, true]);
+    expect(new Set(writes.map(({ headers }) => headers['idempotency-key'])).size).toBe(1);
+  });
+
+  it('is not degraded if a later node reaches the quorum', async () => {
+    const { client, log } = await start([UNKNOWN, WRITTEN]);
+    expect((await client.put('b', 'k', 'v', DEGRADE)).facts.degraded).toBeUndefined();
+    expect(log).toEqual(['0 usual', '1 usual']);
+  });
+});
+
+describe('a write without a key', () => {
+  it('lowers its read too', async () => {
+    const { urls, log } = await start([REFUSED]);
+    await new QuorateClient([await closedAddress(), ...urls]).put('b', 'k', 'v', DEGRADE);
+    expect(log).toEqual(['0 usual', '0 r=1&w=1']);
+  });
+
+  it('is never repeated after an unknown outcome', async () => {
+    const { client, log } = await start([UNKNOWN, WRITTEN], {});
+    await expect(client.put('b', 'k', 'v', DEGRADE)).rejects.toMatchObject({ outcome: 'unknown' });
+    expect(log).toEqual(['0 usual']);
+  });
+});
+
+describe('the quorum stays', () => {
+  it.each<readonly [string, readonly CannedAnswer[], string]>([
+    ['if all nodes are overloaded', [OVERLOADED, OVERLOADED], 'overloaded'],
+    ['if an overloaded node comes after one without a quorum', [REFUSED, OVERLOADED], 'overloaded'],
+    ['if it comes before that one', [OVERLOADED, REFUSED], 'overloaded'],
+    ['if it comes before one that is starting', [REFUSED, OVERLOADED, NOT_READY], 'overloaded'],
+    ['while all nodes are starting', [NOT_READY, NOT_READY], 'not-ready'],
+  ])('%s', async (_name, usual, code) => {
+    const { client, log } = await start(usual, { deadlineMs: code === 'not-ready' ? 700 : 60_000 });
+    const error = await client.put('b', 'k', 'v', DEGRADE).catch((cause) => cause);
+    // On a busy machine, the deadline can pass during a request.
+    expect([code, 'no-answer', 'unreachable']).toContain(error.code);
+    expect(log.filter((line) => line.includes('w=1'))).toEqual([]);
+  });
+
+  it('for a conditional write', async () => {
+    const { client, log } = await start([REFUSED]);
+    await expect(client.create('b', 'k', 'v', DEGRADE)).rejects.toMatchObject({ code: 'quorum-impossible' });
+    expect(new Set(log)).toEqual(new Set(['0 usual']));
+  });
+});
+
+it('with `batch: true`, a later call of the key waits for the lowered write', async () => {
+  const { client, writes } = await start([REFUSED], { batch: true });
+  await Promise.all([client.put('b', 'k', 'first', DEGRADE), client.put('b', 'k', 'second', { w: 1 })]);
+  expect(writes.map(({ body }) => body)).toEqual(['first', 'first', 'second']);
+});
+
+it.each<readonly [string, (client: QuorateClient) => unknown, RegExp]>([
+  ['pr', (client) => client.get('b', 'k', { ...DEGRADE, pr: 1 }), /degrade: expected none beside pr/],
+  ['pw', (client) => client.counter('b', 'k').increment(1, { ...DEGRADE, pw: 2 }), /beside pw/],
+  ['all', (client) => client.touch('b', 'k', { ...DEGRADE, w: 'all' }), /beside w: all/],
+  ['each_quorum', (client) => client.update('b', 'k', () => 'v', { ...DEGRADE, r: 'each_quorum' }), /beside r: each/],
+  ['a batch', (client) => client.batch('b', [], DEGRADE as object), /degrade: expected none/],
+  ['an item', (client) => client.batch('b', [{ op: 'get', key: 'k', ...DEGRADE }]), /no option "degrade"/],
+  ['a listing', (client) => client.list('b', DEGRADE as object), /no option "degrade"/],
+  ['a whole client', () => new QuorateClient(['a:1'], DEGRADE as object), /no option "degrade"/],
+  ['a text', (client) => client.get('b', 'k', { degrade: 'yes' } as object), /degrade: expected true or false/],
+  ['no function', (client) => client.get('b', 'k', { onDegraded: 1 } as object), /onDegraded: expected a function/],
+])('the option is refused: %s', async (_name, call, message) => {
+  await expect(async () => call(new QuorateClient([await closedAddress()]))).rejects.toThrow(message);
+});
