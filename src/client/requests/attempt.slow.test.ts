@@ -179,13 +179,13 @@ describe('a node that accepts connections and answers nothing', () => {
   });
 });
 
-describe('a node that has rejected a call, while all others hang', () => {
+describe('a node that has missed the quorum, while all others hang', () => {
   const rejecting = (status: number, code: string, log: string[]) =>
     awake((incoming, outgoing) => {
       if (incoming.url === '/healthz') return void outgoing.end('{}');
       if (incoming.url?.startsWith('/v1/kv/')) log.push(code);
       const problem = JSON.stringify({ code, ...(incoming.method !== 'GET' && { outcome: 'not_applied' }) });
-      const headers = { 'content-type': 'application/problem+json', 'retry-after': '0' };
+      const headers = { 'content-type': 'application/problem+json' };
       incoming.resume().once('end', () => outgoing.writeHead(status, headers).end(problem));
     });
   const get = (client: QuorateClient) => client.get('b', 'k');
@@ -194,17 +194,16 @@ describe('a node that has rejected a call, while all others hang', () => {
   const options = { deadlineMs: 3_600_000 };
 
   it.each([
-    ['a read', get, 504, 'deadline-exceeded', 0, 1],
-    ['a read that came to it last', get, 504, 'deadline-exceeded', 1, 1],
-    ['a write', put, 503, 'quorum-impossible', 0, 1],
-    ['a write that came to it last', put, 503, 'quorum-impossible', 1, 1],
-    ['a read after its second round, if the node is overloaded', get, 429, 'overloaded', 0, 2],
-  ])('ends %s', async (_name, call, status, code, place, rounds) => {
+    ['a read', get, 504, 'deadline-exceeded', 0],
+    ['a read that came to it last', get, 504, 'deadline-exceeded', 1],
+    ['a write', put, 503, 'quorum-impossible', 0],
+    ['a write that came to it last', put, 503, 'quorum-impossible', 1],
+  ])('ends %s', async (_name, call, status, code, place) => {
     const log: string[] = [];
     const urls = [(await stopped(served('a', log))).address].toSpliced(place, 0, await rejecting(status, code, log));
     const error = await call(new QuorateClient(urls, options)).catch((cause) => cause);
     expect(error).toMatchObject({ code, outcome: call === put ? 'not_applied' : undefined });
-    expect(log).toEqual(Array(rounds).fill(code));
+    expect(log).toEqual([code]);
   });
 
   it('does not keep a call from a later node that serves it', async () => {
@@ -212,6 +211,16 @@ describe('a node that has rejected a call, while all others hang', () => {
     const [cutOff, paused] = [await rejecting(503, 'quorum-impossible', log), await stopped(served('a', log))];
     await put(new QuorateClient([cutOff, paused.address, await awake(served('b', log))], options));
     expect(log).toEqual(['quorum-impossible', 'b PUT 1']);
+  });
+
+  it('differs from one that is overloaded, beside which a paused node is waited for', async () => {
+    const paused = await stopped(served('a', []));
+    const client = new QuorateClient([await rejecting(429, 'overloaded', []), paused.address], options);
+    const read = get(client);
+    // The pause has been noticed by then.
+    await expect(client.get('b', 'k', { timeoutMs: 1 })).rejects.toThrow();
+    paused.goOn();
+    expect((await read).kind).toBe('value');
   });
 
   it('leaves the outcome unknown if one that hangs has the write', async () => {

@@ -7,8 +7,8 @@
  *    too only if the first has rejected it, or has failed or hangs with an idempotent one.
  * 3. The first success ends the round. An error waits for the other attempts, which may still succeed. If one of them
  *    hangs with a write, the outcome is unknown.
- * 4. Nodes that hang are waited for only while no node has responded. Once one has rejected the request, and no other
- *    is left to ask, the round ends. If that node had no quorum, so does the call.
+ * 4. Once a node has missed the quorum, and no other is left to ask, the call does not wait for those that hang. After
+ *    any other rejection it does: the cluster may be whole, and their pause brief.
  */
 import { jitteredBackoffMs } from '../../core/backoff.ts';
 import { invariant } from '../../core/invariant.ts';
@@ -120,7 +120,7 @@ export class Round {
     const isStuck = this.writer === undefined && [...this.running].every(({ isHung }) => isHung);
     if (isStuck && this.mayAsk()) return void this.askNext();
     if (this.isFinal) this.dropUnpromising();
-    else if (isStuck && (this.rejections.length > 0 || this.isQuorumMissed)) this.cancelHanging();
+    else if (isStuck && this.isQuorumMissed) this.cancelHanging();
     if (this.running.size > 0) return;
     invariant(this.error !== undefined, 'there is a node to ask');
     const isOverloaded = this.rejections.some(({ code }) => code === 'overloaded');
