@@ -51,6 +51,8 @@ export interface NodeApi {
   buckets(): BucketsView['buckets'];
   /** The names of the buckets that are being deleted, ascending. */
   deletingBuckets(): readonly string[];
+  /** The names of the buckets that are becoming linearizable, ascending. */
+  convertingBuckets(): readonly string[];
   /** The effective properties of a bucket: its own, with the cluster's as defaults. */
   bucket(bucket: string): EffectiveProperties;
   consistency(bucket: string): Consistency;
@@ -129,6 +131,8 @@ export interface BucketsView {
   readonly complete: boolean;
   /** The buckets that are being deleted, whether or not they still have keys. Absent if there are none. */
   readonly deleting?: readonly string[];
+  /** The buckets that have begun to become linearizable, and serve no key until that ends. Absent if there are none. */
+  readonly converting?: readonly string[];
   /** The counts of the buckets of both lists, ascending, up to `next`. May be absent during an upgrade. */
   readonly usage?: readonly BucketUsage[];
   /** With `usage`: the number of partitions that no owner could count. */

@@ -224,6 +224,10 @@ export class LocalApi implements NodeApi {
     return this.management.deleting();
   }
 
+  convertingBuckets(): readonly string[] {
+    return this.management.unconverted();
+  }
+
   bucket(bucket: string): EffectiveProperties {
     return this.management.effectiveProperties(bucket);
   }

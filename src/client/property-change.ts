@@ -4,7 +4,6 @@ import { levelWord } from '../core/quorum/quorum-spec.ts';
 import { type ClientCalls, ignoreFailure } from './client-calls.ts';
 import { ClientError } from './client-error.ts';
 import { definedFields } from './defined-fields.ts';
-import { objectPath } from './object-path.ts';
 import { badResponse, documentOf, type NodeResponse, problemOf } from './requests/response.ts';
 
 /** Null resets a property to the cluster's. Missing properties stay as they are. */
@@ -97,15 +96,9 @@ export class PropertyChange {
     const wanted = { ...this.changes, conflict: conflict && canonicalConflict(conflict) };
     const holds = ([name, value]: [string, unknown]): boolean =>
       value === undefined || (levelWord(value) ?? value ?? undefined) === own[name as keyof BucketProperties];
-    if (view.deleting?.includes(this.bucket) || !Object.entries(wanted).every(holds)) return false;
-    return own.conflict !== 'refuse' || !(await this.isConvertingAt(url));
-  }
-
-  /** A bucket whose conversion was interrupted has the properties of a linearizable one, but serves no key. */
-  private async isConvertingAt(url: string): Promise<boolean> {
-    const read = { path: objectPath(this.bucket, 'any'), query: { r: 1 }, signal: this.signal, urls: [url] };
-    const response = await this.calls.send({ method: 'GET', timeoutMs: LOCAL_MS / 2, ...read });
-    return response.status >= 400 && problemOf(response).code === 'not-ready';
+    // A bucket whose conversion was interrupted has the properties of a linearizable one, but serves no key.
+    const isChanging = [view.deleting, view.converting].some((buckets) => buckets?.includes(this.bucket));
+    return !isChanging && Object.entries(wanted).every(holds);
   }
 
   private ownIn({ buckets }: BucketsView): BucketProperties {

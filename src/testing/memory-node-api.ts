@@ -279,6 +279,10 @@ export class MemoryNodeApi implements admin.NodeApi, api.KeyApi {
     return [];
   }
 
+  convertingBuckets(): readonly string[] {
+    return [];
+  }
+
   bucket(bucket: string): admin.EffectiveProperties {
     return {
       ...quorumDefaults(this.settings),

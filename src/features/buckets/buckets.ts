@@ -41,6 +41,12 @@ export class Buckets {
     return (requireView(this.deps).state.deletions?.running ?? []).map(({ bucket }) => bucket).sort();
   }
 
+  /** The buckets whose conversion has begun at any node, and has not ended. */
+  unconverted(): readonly string[] {
+    const { state } = requireView(this.deps);
+    return [...state.buckets.keys()].filter((bucket) => consistencyOf(state, bucket) === 'converting').sort();
+  }
+
   /** The bucket's own properties, with those of the cluster and this node as defaults. */
   effectiveProperties(bucket: string) {
     const { state } = requireClientView(this.deps);

@@ -42,3 +42,10 @@ it('succeeds without any leader only if nothing would change, while the command 
   expect(unconfirmed).toEqual([['n1', 'n3']]);
   expect(command.stderr).toContain('no-leader');
 });
+
+it('succeeds at a node that has restarted alone', async () => {
+  await cluster.kill(['n2']);
+  cluster.launch('n2');
+  await expect.poll(() => leaderAt('n2')).toBeNull();
+  await expect(clientOf('n1', 'n2', 'n3').bucket('stock').configure(STOCK)).resolves.toBeUndefined();
+});

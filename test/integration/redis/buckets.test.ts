@@ -51,6 +51,7 @@ it('lets a read complete the creation of a bucket that a crash has interrupted',
   await cluster.crash('n1');
   await cluster.launch('n1');
   expect(api.consistency('cache')).toBe('converting');
+  expect(api.convertingBuckets()).toEqual(['cache']);
   await cluster.settle(Promise.resolve(new Buckets(api, cluster.clock).whenReadable('cache')));
   expect(api.consistency('cache')).toBe('linearizable');
 });

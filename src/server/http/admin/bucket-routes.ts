@@ -63,7 +63,8 @@ export const bucketRoutes = new Hono<Environment>()
 async function bucketsAfter(api: NodeApi, after: string, timeoutMs: number): Promise<BucketsView> {
   const buckets = api.buckets().filter(({ bucket }) => bucket > after);
   const deleting = api.deletingBuckets().filter((bucket) => bucket > after);
-  const known = { buckets, ...(deleting.length > 0 && { deleting }) };
+  const converting = api.convertingBuckets().filter((bucket) => bucket > after);
+  const known = { buckets, ...(deleting.length > 0 && { deleting }), ...(converting.length > 0 && { converting }) };
   try {
     const { others, isComplete: complete, counted } = await api.keys.listBuckets(after, timeoutMs);
     const { usage, missingPartitions, next } = counted;

@@ -69,6 +69,7 @@ export const BUCKETS = objectOf<BucketsView>()('BucketsView', {
   others: texts,
   complete: z.boolean(),
   deleting: texts.optional(),
+  converting: texts.optional(),
   usage: z.array(schemaOf<BucketUsage>()('BucketUsage', usage)).optional(),
   missingPartitions: int.optional(),
   next: text.optional(),
