@@ -8,7 +8,8 @@ import { processName } from '../core/cluster/processes.ts';
 import { messageOf } from '../platform/contracts/errors.ts';
 import type { Durability } from '../platform/contracts/ports.ts';
 import { freePortRange } from './free-ports.ts';
-import { type LaunchOptions, type ServerProcess, startServer } from './server-process.ts';
+import { ProxiedNetwork } from './link-proxy.ts';
+import { compiledUrl, type LaunchOptions, type ServerProcess, startServer } from './server-process.ts';
 import { until } from './until.ts';
 import { Workspace } from './workspace.ts';
 
@@ -31,6 +32,8 @@ export interface LocalClusterOptions {
   readonly reachedAt?: string;
   /** Puts something in front of each RPC port of a node there, before the node starts. */
   readonly between?: (rpcPort: number, id: string) => Promise<void>;
+  /** The nodes dial each other through {@link LocalCluster.network}. Only for founders with one process each. */
+  readonly isProxied?: boolean;
   /** Of Node.js, besides those that nodes always have. */
   readonly flags?: readonly string[];
   /** Further environment variables of single nodes, by id. */
@@ -63,6 +66,8 @@ export class LocalCluster {
   readonly n: number;
   readonly durability: Durability;
   ids: readonly string[];
+  /** What lies between the nodes, with `isProxied`. */
+  network: ProxiedNetwork | undefined;
   private readonly latest = new Map<string, ServerProcess>();
   private readonly workspace: Workspace;
   private isRemoved = false;
@@ -112,6 +117,7 @@ export class LocalCluster {
       for (const id of ids) {
         for (let i = 0; i < processes; i++) await options.between?.(cluster.rpcPort(id) + i, id);
       }
+      if (options.isProxied) cluster.network = await ProxiedNetwork.between(ids, (id) => cluster.rpcPort(id));
       await cluster.start();
       return cluster;
     } catch (error) {
@@ -186,15 +192,26 @@ export class LocalCluster {
   launch(id: string, file = FILE, { nice }: Pick<LaunchOptions, 'nice'> = {}): void {
     if (this.isRemoved) throw new Error('the cluster was removed');
     if (this.running.includes(id)) throw new Error(`${id} runs already`);
-    const { flags, env, isIsolated } = this.options;
+    const { isIsolated } = this.options;
     const args = ['start', '--config', join(this.folder, file), '--node', id];
     const onProcesses = () => this.workspace.track([...this.latest.values()].flatMap((node) => node.pids()));
     const kind = { isSupervisor: this.processes > 1, isIsolated };
     this.latest.set(
       id,
-      startServer('src/main.js', args, { name: id, flags, env: env?.[id], nice, onProcesses, ...kind }),
+      startServer('src/main.js', args, { name: id, nice, onProcesses, ...kind, ...this.runtimeOf(id) }),
     );
     onProcesses();
+  }
+
+  private runtimeOf(id: string): Pick<LaunchOptions, 'flags' | 'env'> {
+    const { network } = this;
+    const { flags = [], env } = this.options;
+    if (network === undefined) return { flags, env: env?.[id] };
+    const pairs = this.ids.filter((peer) => peer !== id).map((peer) => [this.rpcPort(peer), network.portOf(id, peer)]);
+    return {
+      flags: [...flags, `--import=${compiledUrl('src/testing/redirect-dials.js')}`],
+      env: { ...env?.[id], PEER_PROXY_PORTS: JSON.stringify(pairs) },
+    };
   }
 
   /** Resolves once these nodes have been ready. Rejects with the output of one that ends first, or takes too long. */
@@ -254,6 +271,7 @@ export class LocalCluster {
   async remove(): Promise<void> {
     this.isRemoved = true;
     await this.kill();
+    this.network?.close();
     await this.workspace.remove();
   }
 }

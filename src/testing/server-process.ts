@@ -33,18 +33,22 @@ export function withPriority(program: string, args: readonly string[], nice = 0)
   return nice > 0 ? ['nice', ['-n', `${nice}`, program, ...args]] : [program, args];
 }
 
+/** Finds a script of this build, such as `src/main.js`. */
+export function compiledUrl(script: string): URL {
+  // This file runs compiled, beside the program, or from its source.
+  const places = [`../../${script}`, `../../dist/${script}`].map((path) => new URL(path, import.meta.url));
+  const found = places.find((place) => existsSync(fileURLToPath(place)));
+  if (found === undefined) throw new Error(`${script} is not compiled: npm run build`);
+  return found;
+}
+
 /**
  * Runs a program of this build that says `ready ...` once it serves. It stops when its channel to this process breaks.
  * It inherits no `QUORATE_` variables, because they would override its configuration.
  */
 export function startServer(script: string, args: readonly string[], options: LaunchOptions = {}) {
   const { name = 'a server', flags = [], nice, isSupervisor, isIsolated, onProcesses } = options;
-  // This file runs compiled, beside the program, or from its source.
-  const places = [`../../${script}`, `../../dist/${script}`].map((path) =>
-    fileURLToPath(new URL(path, import.meta.url)),
-  );
-  const program = places.find((place) => existsSync(place));
-  if (program === undefined) throw new Error(`${script} is not compiled: npm run build`);
+  const program = fileURLToPath(compiledUrl(script));
   const inherited = Object.fromEntries(
     Object.entries(process.env).filter(
       ([name]) => !name.startsWith('QUORATE_') && !(isIsolated && name === 'NODE_OPTIONS'),

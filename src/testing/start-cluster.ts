@@ -7,11 +7,14 @@ import type { StoredValue } from '../client/stored-value.ts';
 import { VOTERS_MAX } from '../core/cluster/metadata-configuration.ts';
 import { type CountLevel, isByZone, levelWord, resolveLevel } from '../core/quorum/quorum-spec.ts';
 import type { LIMIT_SETTINGS, TIMEOUT_SETTINGS } from '../platform/config/settings.ts';
+import type { ProxiedNetwork } from './link-proxy.ts';
 import { LocalCluster } from './local-cluster.ts';
 
 export interface TestClusterOptions {
   /** The number of nodes, 1..16. Default 1. They are called `n1`, `n2`, and so on. */
   readonly nodes?: number | undefined;
+  /** Allows `cut` and `heal`. The nodes then reach each other through proxies in this process. Default false. */
+  readonly cuts?: boolean | undefined;
   readonly settings?: TestClusterSettings | undefined;
 }
 
@@ -59,6 +62,13 @@ export interface TestCluster extends AsyncDisposable {
   /** Lets paused nodes continue, and waits as `restart` does. */
   resume(...ids: readonly [string, ...string[]]): Promise<void>;
   /**
+   * Cuts the network between groups of nodes, and waits until they have noticed. The nodes that are not named form one
+   * more group. Clients still reach all nodes. Replaces an earlier cut, and outlasts restarts. Needs the option `cuts`.
+   */
+  cut(...groups: readonly [readonly string[], ...(readonly string[])[]]): Promise<void>;
+  /** Ends the cut, and waits until the nodes see each other again. Their data may take longer to converge. */
+  heal(): Promise<void>;
+  /**
    * Writes the values as concurrent clients would, all with the context of one read, and returns the key's siblings.
    * Rejects if that leaves none, as in a bucket with `conflict: lww`.
    */
@@ -80,10 +90,11 @@ const SETTINGS = ['replication', 'partitions', 'durability', 'limits', 'timeouts
  * Rejects with a node's own output if that node cannot start.
  */
 export async function startCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
-  rejectUnknown(options, ['nodes', 'settings'], []);
-  const { nodes = 1, settings = {} } = options;
+  rejectUnknown(options, ['nodes', 'cuts', 'settings'], []);
+  const { nodes = 1, cuts = false, settings = {} } = options;
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > NODES_MAX)
     throw new RangeError(`nodes: expected a whole number 1..${NODES_MAX}, not ${JSON.stringify(nodes)}`);
+  if (typeof cuts !== 'boolean') throw new TypeError(`cuts: expected true or false, not ${JSON.stringify(cuts)}`);
   rejectUnknown(settings, SETTINGS, []);
   for (const name of ['replication', 'timeouts'] as const) {
     if (typeof (settings[name] ?? {}) !== 'object') throw new TypeError(`settings.${name}: expected an object`);
@@ -92,6 +103,7 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
   const local = await LocalCluster.start({
     nodes,
     isIsolated: true,
+    isProxied: cuts,
     readyWithinMs: READY_WITHIN_MS,
     settings: {
       ...settings,
@@ -112,6 +124,8 @@ class RunningCluster implements TestCluster {
   readonly client: QuorateClient;
   readonly folder: string;
   private readonly paused = new Set<string>();
+  /** The groups of nodes that can reach each other. Each node is in one. */
+  private sides: readonly (readonly string[])[];
   private lastChange: Promise<unknown> = Promise.resolve();
   private isStopped = false;
 
@@ -121,6 +135,7 @@ class RunningCluster implements TestCluster {
     private readonly downMax: number,
   ) {
     this.ids = local.ids;
+    this.sides = [local.ids];
     this.urls = local.urls;
     this.redisUrls = this.urls.map((url) => url.replace(/^http/, 'redis'));
     this.client = new QuorateClient(this.urls);
@@ -154,6 +169,23 @@ class RunningCluster implements TestCluster {
     });
   }
 
+  async cut(...groups: readonly (readonly string[])[]): Promise<void> {
+    const named = groups.flat();
+    const rest = this.ids.filter((id) => !named.includes(id));
+    const sides = rest.length > 0 ? [...groups, rest] : groups;
+    if (!groups.every((group) => Array.isArray(group) && group.length > 0))
+      throw new TypeError(
+        `groups: expected lists of ids, as in cut(['n1'], ['n2', 'n3']), not ${JSON.stringify(groups)}`,
+      );
+    if (new Set(named).size < named.length || sides.length < 2)
+      throw new RangeError(`groups: expected at least two sides, and each node once, not ${JSON.stringify(groups)}`);
+    return this.change(named, () => this.divide(sides));
+  }
+
+  heal(): Promise<void> {
+    return this.change(this.ids, () => this.divide([this.ids]));
+  }
+
   async writeSiblings(bucket: string, key: string, values: readonly StoredValue[]): Promise<SiblingsResult> {
     if (!Array.isArray(values) || values.length < 2) throw new RangeError('values: expected a list of at least two');
     const { context } = await this.client.get(bucket, key);
@@ -179,6 +211,12 @@ class RunningCluster implements TestCluster {
 
   private get active(): readonly string[] {
     return this.local.running.filter((id) => !this.paused.has(id));
+  }
+
+  private get network(): ProxiedNetwork {
+    const { network } = this.local;
+    if (network === undefined) throw new Error('cut and heal need a cluster from startCluster({ cuts: true })');
+    return network;
   }
 
   /** Runs one change at a time, so that none waits for a node which the next one has killed. */
@@ -215,14 +253,36 @@ class RunningCluster implements TestCluster {
     await Promise.all(this.active.map(noticedBy));
   }
 
+  private async divide(sides: readonly (readonly string[])[]): Promise<void> {
+    const { network } = this;
+    network.heal();
+    // Over a connection that is merely silent, a node only suspects its peer, and requests wait for their timeouts.
+    for (const [i, side] of sides.entries()) network.refuse(side, sides.slice(i + 1).flat());
+    this.sides = sides;
+    await this.settle();
+  }
+
   /** Waits for all active nodes: one that was restarted without a quorum becomes ready only now. */
   private async settle(): Promise<void> {
-    const { active, local } = this;
-    if (this.ids.length - active.length > this.downMax) {
-      await Promise.all(active.map((id) => local.untilSeen(id, () => true, `${id} listens`)));
-      return;
+    await Promise.all(this.sides.map((side) => this.settleSide(side)));
+  }
+
+  private async settleSide(side: readonly string[]): Promise<void> {
+    const { local } = this;
+    const near = this.active.filter((id) => side.includes(id));
+    if (this.ids.length - near.length <= this.downMax) {
+      await local.ready(near);
+      await local.meet(near);
     }
-    await local.ready(active);
-    await local.meet(active);
+    const noticedBy = (node: string) =>
+      local.untilSeen(
+        node,
+        (members) =>
+          members.every(({ id, seenAs }) =>
+            near.includes(id) ? seenAs === 'up' : side.includes(id) || seenAs === 'down',
+          ),
+        `${node} listens, and reaches only ${near.join(', ')}`,
+      );
+    await Promise.all(near.map(noticedBy));
   }
 }

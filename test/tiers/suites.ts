@@ -34,7 +34,7 @@ export const SUITES: readonly Suite[] = [
   {
     name: 'integration',
     tier: 'ci',
-    paths: ['test/integration/', 'bench/', ...inFolder('cluster/faults', 'check-', 'ledger.', 'link-proxy.')],
+    paths: ['test/integration/', 'bench/', ...inFolder('cluster/faults', 'check-', 'ledger.')],
   },
   { name: 'fixed-seeds', tier: 'ci', paths: ['test/simulator/runs/'] },
   {

@@ -9,7 +9,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
-import { startCluster, type TestClusterOptions } from '../../../src/testing/start-cluster.ts';
+import { startCluster, type TestCluster, type TestClusterOptions } from '../../../src/testing/start-cluster.ts';
 import { Program } from '../../support/child-process.ts';
 import { TestClient } from '../../support/redis-server.ts';
 
@@ -99,7 +99,63 @@ it('kills, pauses and restarts nodes, also without a quorum, and leaves nothing 
   await expect(cluster.restart('n1')).rejects.toThrow('the cluster was stopped');
 });
 
+describe('a cut', () => {
+  /** For each node, the nodes that it sees as up, such as `n1 n2`. */
+  const reachOf = ({ urls }: TestCluster) =>
+    Promise.all(
+      urls.map(async (url) => {
+        const { members } = await new QuorateClient([url]).cluster();
+        return members.flatMap(({ id, seenAs }) => (seenAs === 'up' ? id : [])).join(' ');
+      }),
+    );
+
+  it('separates the nodes but not their clients, and leaves siblings of both sides', async () => {
+    await using cluster = await startCluster({ nodes: 3, cuts: true });
+    const [alone, majority] = [new QuorateClient(cluster.urls.slice(0, 1)), new QuorateClient(cluster.urls.slice(1))];
+    await cluster.cut(['n1']);
+    expect(await reachOf(cluster)).toEqual(['n1', 'n2 n3', 'n2 n3']);
+    await expect(alone.put('b', 'k', 'refused')).rejects.toMatchObject({ code: 'quorum-impossible' });
+    await alone.put('b', 'k', 'alone', { w: 1 });
+    await majority.put('b', 'k', 'majority');
+    expect(await textAt(majority, 'k')).toBe('majority');
+
+    await cluster.heal();
+    expect(await reachOf(cluster)).toEqual(Array(3).fill('n1 n2 n3'));
+    expect(await alone.get('b', 'k', { r: 'all' })).toMatchObject({ kind: 'siblings', siblings: { length: 2 } });
+  });
+
+  it('outlasts kills, restarts and pauses on both sides, until the next cut replaces it', async () => {
+    await using cluster = await startCluster({ nodes: 3, cuts: true });
+    await cluster.pause('n2');
+    await cluster.cut(['n1'], ['n2', 'n3']);
+    await cluster.resume('n2');
+    await cluster.kill('n3');
+    await cluster.restart('n1', 'n3');
+    expect(await reachOf(cluster)).toEqual(['n1', 'n2 n3', 'n2 n3']);
+    await cluster.cut(['n3']);
+    expect(await reachOf(cluster)).toEqual(['n1 n2', 'n1 n2', 'n3']);
+    await cluster.cut(['n1'], ['n2']);
+    expect(await reachOf(cluster)).toEqual(['n1', 'n2', 'n3']);
+    await cluster.kill('n2');
+    await cluster.heal();
+    await cluster.restart('n2');
+    await cluster.client.put('b', 'k', 'all', { w: 'all' });
+  });
+
+  it('is refused without its option, or with wrong groups', async () => {
+    await using cluster = await startCluster({ nodes: 2 });
+    await expect(cluster.cut(['n1'])).rejects.toThrow('startCluster({ cuts: true })');
+    await expect(cluster.heal()).rejects.toThrow('startCluster({ cuts: true })');
+    await expect(cluster.cut('n1' as never)).rejects.toThrow('groups: expected lists of ids');
+    await expect(cluster.cut(['n1'], [])).rejects.toThrow('groups: expected lists of ids');
+    await expect(cluster.cut(['n1', 'n2'])).rejects.toThrow('at least two sides');
+    await expect(cluster.cut(['n1'], ['n1'])).rejects.toThrow('each node once');
+    await expect(cluster.cut(['n3'])).rejects.toThrow('expected ids of nodes (n1, n2), not ["n3"]');
+  });
+});
+
 it.each<[object, string | RegExp]>([
+  [{ cuts: 'yes' }, 'cuts: expected true or false, not "yes"'],
   [{ node: 3 }, 'did you mean "nodes"?'],
   [{ nodes: 0 }, 'nodes: expected a whole number 1..16, not 0'],
   [{ nodes: '3' }, 'nodes: expected a whole number 1..16, not "3"'],

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { clusterSecret } from '../../../src/platform/system/cluster-secret.ts';
 import { freePorts } from '../../../src/testing/free-ports.ts';
+import { ProxiedNetwork } from '../../../src/testing/link-proxy.ts';
 import { type Finished, Program } from '../../support/child-process.ts';
 import { eventually } from '../../support/eventually.ts';
-import { ProxiedNetwork } from '../faults/link-proxy.ts';
 import { jsonOf, send } from './http-request.ts';
 
 /** The program that users run. */

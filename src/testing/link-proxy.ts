@@ -153,10 +153,16 @@ export class ProxiedNetwork {
 
   static async between(ids: readonly string[], portOf: (id: string) => number): Promise<ProxiedNetwork> {
     const links = new Map<string, LinkProxy>();
-    for (const from of ids) {
-      for (const to of ids) if (from !== to) links.set(name(from, to), await LinkProxy.to(portOf(to)));
+    const network = new ProxiedNetwork(ids, links);
+    try {
+      for (const from of ids) {
+        for (const to of ids) if (from !== to) links.set(name(from, to), await LinkProxy.to(portOf(to)));
+      }
+    } catch (error) {
+      network.close();
+      throw error;
     }
-    return new ProxiedNetwork(ids, links);
+    return network;
   }
 
   /** Where `from` is to dial `to`. */
