@@ -89,10 +89,8 @@ function notLatest({ held: [siblings = []], owners, writes, events, nowMs }: Chu
 function notLast({ clients, plan, tally }: Simulation, one: ChurnedKey): string | undefined {
   const { key, held, writes } = one;
   const last = writes.at(-1);
-  if (last === undefined || last.outcome !== 'done' || last.open > 0) return undefined;
-  const isBefore = ({ outcome, endedMs = Number.POSITIVE_INFINITY }: ChurnedWrite): boolean =>
-    outcome !== 'unknown' && endedMs < last.sentMs;
-  if (!writes.slice(0, -1).every(isBefore)) return undefined;
+  if (last?.acknowledgedMs === undefined || last.open > 0) return undefined;
+  if (!writes.slice(0, -1).every((write) => hasEndedBefore(write, last.sentMs))) return undefined;
   if (!writes.every(({ wave }) => isStrict(wave))) return undefined;
   const { wave } = last;
   const seen = kindOf(key) === 'siblings' && last.context !== undefined ? clients.open(key, last.context) : undefined;
@@ -110,6 +108,15 @@ function notLast({ clients, plan, tally }: Simulation, one: ChurnedKey): string 
     return undefined;
   }
   return `has [${found}] instead of [${due}] of the last write`;
+}
+
+/**
+ * Whether the responses rule out that the write takes effect after `atMs`. An acknowledgement does, since a retry
+ * erases no later write. A refusal describes only its own attempt: a retry that gets no response may still be applied.
+ */
+function hasEndedBefore({ acknowledgedMs, answeredMs, open, isInDoubt }: ChurnedWrite, atMs: number): boolean {
+  if (answeredMs === undefined || answeredMs >= atMs) return false;
+  return acknowledgedMs === undefined ? open === 0 && !isInDoubt : acknowledgedMs < atMs;
 }
 
 function isAlive(version: Uint8Array, nowMs: number): boolean {

@@ -459,4 +459,9 @@ export const FALSE_ALARMS: readonly NamedRun[] = [
     name: 'An approximate count had a deleted key, since the only owner that could count had not noticed its loss.',
     file: '235523477.json.gz',
   },
+  {
+    name: 'The checker counted a refused write as ended, although its client retried it after the next write.',
+    file: '433074633.json.gz',
+    failsOn: 'ff98b24c',
+  },
 ];

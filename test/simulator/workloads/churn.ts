@@ -78,11 +78,14 @@ export interface ChurnedWrite {
   readonly sentMs: number;
   /** The context that it was sent with. */
   readonly context: string | undefined;
-  /** When the last of its copies was answered. Undefined: some never were. */
-  endedMs: number | undefined;
+  /** When its first successful attempt was answered. */
+  acknowledgedMs: number | undefined;
+  /** The last time at which every attempt so far had been answered. A retry may have followed. */
+  answeredMs: number | undefined;
+  /** The number of attempts without a response. Each may have applied the write. */
   open: number;
-  /** `none`: it was not applied. */
-  outcome: 'done' | 'none' | 'unknown';
+  /** Whether an attempt has failed with an unknown outcome. */
+  isInDoubt: boolean;
 }
 
 /** The clients that write and delete keys by the thousand. */
@@ -148,7 +151,13 @@ export class Churn implements Workload {
       const key = objectKey(wave.bucket, `k${wave.firstKey + i}`);
       const request = this.requestFor(wave, key, ttlMs);
       const sent = { wave, sentMs: world.nowMs, context: request.context };
-      const write: ChurnedWrite = { ...sent, endedMs: undefined, open: 0, outcome: 'none' };
+      const write: ChurnedWrite = {
+        ...sent,
+        acknowledgedMs: undefined,
+        answeredMs: undefined,
+        open: 0,
+        isInDoubt: false,
+      };
       this.writes.set(key, [...(this.writes.get(key) ?? []), write]);
       return { write, request };
     });
@@ -189,13 +198,13 @@ export class Churn implements Workload {
         send(machine, { ...request, ageMs }, wave.timeoutMs)
           .then(
             ({ context }) => {
-              write.outcome = 'done';
+              write.acknowledgedMs ??= this.simulation.world.nowMs;
               this.contexts.set(objectKey(wave.bucket, request.key), context);
             },
             (error: unknown) => this.failed(write, error),
           )
           .then(() => {
-            if (--write.open === 0) write.endedMs = this.simulation.world.nowMs;
+            if (--write.open === 0) write.answeredMs = this.simulation.world.nowMs;
             if (--left === 0) repeat();
           });
       }
@@ -207,7 +216,7 @@ export class Churn implements Workload {
       return this.simulation.violated('crash', `a churned write failed in a way that is no answer: ${String(error)}`);
     this.simulation.tally.note(`a churned write ended with ${error.code}`);
     const isNone = error.details.outcome === 'not_applied' || error.code === 'precondition-failed';
-    if (!isNone && write.outcome === 'none') write.outcome = 'unknown';
+    if (!isNone) write.isInDoubt = true;
   }
 }
 
