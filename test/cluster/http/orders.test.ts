@@ -1,7 +1,7 @@
 /** What a back end for orders needs, and the recipes of docs/modelling.md with a crash after each of their requests. */
-import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { QuorateClient, UNCHANGED } from '../../../src/quorate.ts';
+import { modellingRecipe, recipeCode } from '../support/modelling-recipe.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
 let cluster: RealCluster;
@@ -11,7 +11,7 @@ beforeAll(async () => {
   cluster = await RealCluster.create({ nodes: 3 });
   await cluster.start();
   client = new QuorateClient([cluster.url('n1')]);
-  for (const name of ['stock', 'inventory', 'seats', 'holds', 'numbers', 'limits', 'players', 'accounts', 'emails'])
+  for (const name of ['stock', 'goods', 'purchases', 'numbers', 'limits', 'players', 'accounts', 'emails'])
     await client.bucket(name).configure({ conflict: 'linearizable' });
 });
 afterAll(() => cluster.remove());
@@ -141,18 +141,7 @@ describe('a POST with a prefix', () => {
 
 /** The functions of a recipe, for a program that ends after so many requests, or pauses there for `meanwhile`. */
 function recipe(name: string, requests = Infinity, meanwhile?: () => Promise<unknown>) {
-  const page = readFileSync(new URL('../../../docs/modelling.md', import.meta.url), 'utf8');
-  const code = page.split(`// ${name}.mjs\n`)[1]?.split('```')[0] ?? '';
-  const names = Array.from(
-    code.matchAll(/^export async function (\w+)/gm),
-    ([, one]) => `${one}: ${one}.bind(null, client)`,
-  );
-  const build = new Function(
-    'client',
-    'UNCHANGED',
-    `${code.replace(/^import .*|^export /gm, '')}; return { ${names} }`,
-  );
-  return build(meanwhile ? new PausingClient(requests, meanwhile) : new CrashingClient(requests), UNCHANGED);
+  return modellingRecipe(name, meanwhile ? new PausingClient(requests, meanwhile) : new CrashingClient(requests));
 }
 
 class CrashingClient extends QuorateClient {
@@ -225,34 +214,6 @@ describe('after a crash', () => {
     expect([await nextNumber('invoices', 'a'), ...others.sort()]).toEqual([1, 2, 3, 4]);
   });
 
-  it('a retry with another count is refused, and the first attempt has counted', async () => {
-    await client.counter('inventory', 'plum').increment(9);
-    await expect(recipe('stock', 2).order('plums', 'plum', 2)).rejects.toThrow('crash');
-    const refusal = { code: 'idempotency-mismatch', outcome: 'not_applied' };
-    await expect(recipe('stock').order('plums', 'plum', 3)).rejects.toMatchObject(refusal);
-    expect(await client.counter('inventory', 'plum').get()).toBe(7);
-  });
-
-  it.each([1, 2, 3])('at request %i, a repeated order takes its stock once', async (at) => {
-    const item = `apple-${at}`;
-    await client.counter('inventory', item).increment(3);
-    await expect(recipe('stock', at).order(`order-${at}`, item, 2)).rejects.toThrow('crash');
-    const { order } = recipe('stock');
-    expect([await order(`order-${at}`, item, 2), await order(`other-${at}`, item, 2)]).toEqual([true, false]);
-    expect(await client.counter('inventory', item).get()).toBe(1);
-    expect(await jsonAt('orders', `order-${at}/${item}`)).toBe(2);
-    await expect(order(`order-${at}`, item, 1)).rejects.toThrow('another count');
-  });
-
-  it.each([1, 2, 3, 4, 5])('at request %i, the seats of a reservation become free', async (at) => {
-    const [a, b, c] = ['a', 'b', 'c'].map((row) => `${row}${at}`);
-    await expect(recipe('seats', at).reserve([a, b], '1s')).rejects.toThrow('crash');
-    const { reserve, confirm } = recipe('seats');
-    const book = async (...seats: unknown[]) => confirm((await reserve(seats, '5m')) ?? 'none');
-    await expect.poll(() => book(a, b), { timeout: 20_000 }).toBe(true);
-    expect([await book(c, b), await book(c)]).toEqual([false, true]);
-  });
-
   it.each([
     [1, 'old'],
     [2, 'new'],
@@ -262,6 +223,93 @@ describe('after a crash', () => {
     await expect(recipe('users', at).save({ id: `ada-${at}`, city: `new/${at}` })).rejects.toThrow('crash');
     const found = [...(await livingIn(`old/${at}`)), ...(await livingIn(`new/${at}`))];
     expect(found).toEqual([{ id: `ada-${at}`, city: `${current}/${at}` }]);
+  });
+});
+
+describe('a checkout', () => {
+  /** The post; for each of two items a read, a look at an earlier purchase, and a write; the confirmation. */
+  const REQUESTS = 8;
+  const points = Array.from({ length: REQUESTS }, (_, i) => i + 1);
+
+  /** Three of each item are left. The cup has the hold of a sale, and the tea that of an abandoned purchase. */
+  async function scene(name: string) {
+    const [cup, tea] = [`${name}/cup`, `${name}/tea`];
+    const { reserve, confirm, available } = recipe('checkout');
+    await client.put('goods', cup, { json: { free: 4, holds: {} } });
+    await client.put('goods', tea, { json: { free: 3, holds: {} } });
+    await confirm(await reserve({ [cup]: 1 }));
+    await client.delete('purchases', await reserve({ [tea]: 3 }));
+    const buy = async (program = recipe('checkout'), ttl = '5m'): Promise<boolean> => {
+      const id = await program.reserve({ [tea]: 2, [cup]: 2 }, ttl);
+      return id !== undefined && program.confirm(id);
+    };
+    /** The purchases of both items that exist now. */
+    const purchases = async () => {
+      const { entries } = await client.list('purchases', { values: true });
+      return entries.filter(({ siblings }) => siblings.some((one) => tea in Object(one.json()))).map(({ key }) => key);
+    };
+    return { cup, tea, buy, purchases, left: () => Promise.all([available(cup), available(tea)]) };
+  }
+
+  it('has at most 50 lines, and takes no more requests than are tried here', async () => {
+    expect(recipeCode('checkout').trimEnd().split('\n').length).toBeLessThanOrEqual(50);
+    const { buy, left } = await scene('whole');
+    expect(await buy(recipe('checkout', REQUESTS + 1))).toBe(true);
+    expect(await left()).toEqual([1, 1]);
+  });
+
+  it.each(points.slice(0, -1))('frees all items after a crash at request %i', async (at) => {
+    const { buy, left, purchases } = await scene(`crash-${at}`);
+    await expect(buy(recipe('checkout', at), '1s')).rejects.toThrow('crash');
+    await expect.poll(purchases, { timeout: 20_000 }).toEqual([]);
+    await expect.poll(left, { timeout: 20_000 }).toEqual([3, 3]);
+    expect([await buy(), await buy(), await left()]).toEqual([true, false, [1, 1]]);
+  });
+
+  it('has sold once after a crash at its confirmation, which can be repeated', async () => {
+    const { buy, left, purchases } = await scene('confirmed');
+    await expect(buy(recipe('checkout', REQUESTS))).rejects.toThrow('crash');
+    expect(await Promise.all((await purchases()).map((id) => recipe('checkout').confirm(id)))).toEqual([true]);
+    expect([await buy(), await left()]).toEqual([false, [1, 1]]);
+  });
+
+  it.each(points)('sells to one buyer if a rival comes during a pause at request %i', async (at) => {
+    const { buy, left } = await scene(`pause-${at}`);
+    let hasRivalWon = false;
+    const rival = async () => {
+      hasRivalWon = await buy();
+    };
+    expect(await buy(recipe('checkout', at, rival))).toBe(!hasRivalWon);
+    expect(await left()).toEqual([1, 1]);
+  });
+
+  it.each(points.slice(0, -1))('sells nothing if it expires during a pause at request %i', async (at) => {
+    const { buy, left, purchases } = await scene(`late-${at}`);
+    const rival = async () => {
+      for (const id of await purchases()) await client.touch('purchases', id, { ttl: '1s' });
+      await expect.poll(purchases, { timeout: 20_000 }).toEqual([]);
+      await expect.poll(() => buy(), { timeout: 20_000 }).toBe(true);
+    };
+    expect(await buy(recipe('checkout', at, rival))).toBe(false);
+    expect(await left()).toEqual([1, 1]);
+  });
+
+  it('sells exactly the stock to concurrent buyers, and more after a restock', async () => {
+    const { cup, tea, buy, left } = await scene('race');
+    for (const item of [cup, tea]) await client.patch('goods', item, [{ op: 'increment', path: '/free', value: 5 }]);
+    expect((await Promise.all(Array.from({ length: 8 }, () => buy()))).filter(Boolean)).toHaveLength(4);
+    expect(await left()).toEqual([0, 0]);
+  });
+
+  it('holds nothing if one item is short or unknown, or a count is wrong', async () => {
+    const { cup, tea, left } = await scene('short');
+    const { reserve } = recipe('checkout');
+    expect([await reserve({ [cup]: 1, [tea]: 4 }), await reserve({ [cup]: 1, unknown: 1 })]).toEqual([
+      undefined,
+      undefined,
+    ]);
+    await expect(reserve({ [cup]: -1 })).rejects.toThrow('whole numbers above 0');
+    expect(await left()).toEqual([3, 3]);
   });
 });
 
