@@ -54,9 +54,13 @@ export class Availability {
     this.abilities = new Map(view.state.members.map((member) => [member, abilityOf(members.see(member))]));
   }
 
-  /** The share of requests for the member's partitions that lack a quorum. `all` refers to the whole cluster. */
-  failing(quorum: DefaultQuorum, owner: NodeId): Share {
-    if (this.groupsOf(owner).every((group) => this.isServed(quorum, group))) return 'none';
+  /**
+   * The share of requests that lack a quorum, for the partitions of `owner` or else for all partitions. `all` always
+   * refers to the whole cluster.
+   */
+  failing(quorum: DefaultQuorum, owner?: NodeId): Share {
+    const asked = owner === undefined ? groupsIn(this.view) : this.groupsOf(owner);
+    if (asked.every((group) => this.isServed(quorum, group))) return 'none';
     return groupsIn(this.view).some((group) => this.isServed(quorum, group, { isOptimistic: true })) ? 'some' : 'all';
   }
 

@@ -2,7 +2,7 @@
 import { diagnose, type Finding, type ReportingNode } from '../../core/health/diagnosis.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { SeenMember } from '../seen-members.ts';
-import { formatDuration, type Problem } from './problem-text.ts';
+import { formatDuration, joinEffects, type Problem } from './problem-text.ts';
 
 /** A disk whose flushes take less than this is reported as slow, even though it counts as stalled during each one. */
 const HANGS_MS = 5000;
@@ -61,7 +61,7 @@ function hasWorseDisk(finding: Finding, members: readonly SeenMember[]): boolean
 
 export function findingProblem(finding: Finding): Problem {
   const [problem, detail, action] = textsOf(finding);
-  return { ids: finding.nodes, problem, effect: (requests) => `${requests}; ${detail}`, action };
+  return { ids: finding.nodes, problem, effect: (requests) => joinEffects(requests, detail), action };
 }
 
 const NO_RESTART = 'A restart does not help';
@@ -112,7 +112,7 @@ function textsOf(finding: Finding): readonly [problem: string, detail: string, a
     case 'receives-nothing':
       return [
         `${id} receives no messages from other nodes`,
-        `${id} cannot serve its own clients`,
+        'either its network fails, or the other nodes hang',
         `Check the firewall and the network of ${id}. Restart other nodes only if they do not respond to \`quorate status --node ID\``,
       ];
     case 'sends-nothing':

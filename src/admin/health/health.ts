@@ -5,7 +5,8 @@ import { concentratedVotes } from '../../core/cluster/voter-spread.ts';
 import { type Epoch, epoch, type NodeId } from '../../core/ids.ts';
 import { PROTOCOL_VERSION } from '../../platform/rpc/protocol.ts';
 import { Availability, type DefaultQuorum, type Share } from './availability.ts';
-import type { Problem } from './problem-text.ts';
+import { describeFailures } from './failing-requests.ts';
+import { capitalised, type Problem } from './problem-text.ts';
 import { groupProblems, type HealthContext, memberProblems, ownProblems, transientProblems } from './problems.ts';
 import { describeShared, sharedMachines } from './shared-machines.ts';
 
@@ -34,6 +35,8 @@ type Severity = 'failing' | 'at-risk' | 'harmless';
 
 interface GradedProblem extends HealthProblem {
   readonly severity: Severity;
+  /** The effect without that on reads and writes. May be empty. */
+  readonly otherEffect: string;
 }
 
 const SEVERITIES: readonly Severity[] = ['failing', 'at-risk', 'harmless'];
@@ -48,7 +51,9 @@ export function healthOf(context: HealthContext): HealthView {
     const start = 'Start the other nodes, and look at the log of this one if it takes longer than a minute';
     const action = isWaiting ? 'Admit it, or stop it' : (membership.joinProblem?.action ?? start);
     const effect = 'this node serves no requests yet';
-    const overall = summarize([{ severity: 'failing', problem: membership.whyNoView, effect, action }]);
+    const overall = summarize([
+      { severity: 'failing', problem: membership.whyNoView, effect, otherEffect: '', action },
+    ]);
     return { node: self, epoch: epoch(0), ...overall };
   }
   const availability = new Availability(view, members);
@@ -68,7 +73,7 @@ export function healthOf(context: HealthContext): HealthView {
     ...ofMembers,
     ...ownProblems(context, view).map((found) => graded(found, 'harmless', '')),
   ];
-  const overall = summarize(problems, activityIn(view.state, members));
+  const overall = summarize(problems, activityIn(view.state, members), describeFailures(availability, self));
   const shared = sharedMachines(view);
   const advice = shared === undefined ? '' : ` ${describeShared(shared, view.state.ownership.length)}`;
   return {
@@ -98,11 +103,15 @@ function warningOfVotes(state: ClusterState): string {
 }
 
 function graded({ problem, effect, action }: Problem, severity: Severity, requests: string): GradedProblem {
-  return { severity, problem, effect: effect(requests), action };
+  return { severity, problem, effect: effect(requests), otherEffect: effect(''), action };
 }
 
-/** `work`: the activity to mention when all is well. */
-function summarize(found: readonly GradedProblem[], work = ''): Pick<HealthView, 'status' | 'summary' | 'problems'> {
+/** `work`: the activity to mention when all is well. `failures`: what works and what does not, in an outage. */
+function summarize(
+  found: readonly GradedProblem[],
+  work = '',
+  failures?: string,
+): Pick<HealthView, 'status' | 'summary' | 'problems'> {
   const inOrder = bySeverity(found);
   const problems = inOrder.map(({ problem, effect, action }) => ({ problem, effect, action }));
   const [worst] = inOrder;
@@ -110,7 +119,9 @@ function summarize(found: readonly GradedProblem[], work = ''): Pick<HealthView,
   const others = inOrder.length - 1;
   const more = others === 0 ? '' : ` There ${others === 1 ? 'is 1 more problem' : `are ${others} more problems`}.`;
   const status = worst.severity === 'failing' ? 'failing' : 'degraded';
-  return { status, summary: `${sentences(worst)}${more}`, problems };
+  const isOutage = status === 'failing' && failures !== undefined;
+  const headline = isOutage ? `${failures} ${sentences({ ...worst, effect: worst.otherEffect })}` : sentences(worst);
+  return { status, summary: `${headline}${more}`, problems };
 }
 
 const bySeverity = <Item extends { readonly severity: Severity }>(items: readonly Item[]): readonly Item[] =>
@@ -121,10 +132,9 @@ function sentences({ problem, effect, action }: HealthProblem): string {
   const isLong = problem.includes(':');
   // Names of nodes are not capitalized.
   const begin = problem.startsWith('the ') ? capitalised(problem) : problem;
+  if (effect === '') return `${begin}. ${action}.`;
   return `${begin}${isLong ? `. ${capitalised(effect)}` : `: ${effect}`}. ${action}.`;
 }
-
-const capitalised = (text: string): string => `${text.slice(0, 1).toUpperCase()}${text.slice(1)}`;
 
 function activityIn(state: ClusterState, members: HealthContext['members']): string {
   const { ownership, target, staged, waiting } = state;

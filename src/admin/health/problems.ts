@@ -18,7 +18,7 @@ import type { SeenMember, SeenMembers } from '../seen-members.ts';
 import { hasCorruptReplicas, ownersAhead } from '../sync-view.ts';
 import { Findings, findingProblem } from './findings.ts';
 import { type Outage, outagesOf } from './outages.ts';
-import { formatDuration, type Problem } from './problem-text.ts';
+import { formatDuration, joinEffects, type Problem } from './problem-text.ts';
 
 export interface HealthContext {
   readonly node: CoordinatorDeps;
@@ -48,7 +48,7 @@ const GROUP: ProblemKinds<HealthContext> = {
   leaderless: {
     applies: ({ membership }) => membership.metadata?.whyNoLeader !== undefined,
     problem: (_, { membership }) => membership.metadata?.whyNoLeader ?? '',
-    effect: (requests) => `${requests === '' ? '' : `${requests}; `}members, settings and tokens cannot be changed`,
+    effect: (requests) => joinEffects(requests, 'members, settings and tokens cannot be changed'),
     action: (_, { membership }) => membership.leaderAdvice,
   },
   'old-tokens': {
@@ -69,8 +69,7 @@ type JudgedMember = SeenMember & {
   readonly canReplace: boolean;
 };
 
-const WITHOUT_MAJORITY =
-  'No node can be replaced without a majority of the metadata group. Only if that is lost for good, use `quorate recover`';
+const WITHOUT_MAJORITY = 'Use `quorate recover` only if at least half of the voting nodes are lost for good';
 
 const ifLost = (id: NodeId, { canReplace }: JudgedMember): string =>
   canReplace ? `If it is lost for good, replace it: \`quorate replace --dead ${id} --with ID\`` : WITHOUT_MAJORITY;
@@ -156,7 +155,10 @@ const MEMBERS: ProblemKinds<JudgedMember> = {
     applies: ({ isUp, clockSkewMs }) => isUp && Math.abs(clockSkewMs) > SKEW_MS_MAX,
     problem: (id) => `the clock of ${id} disagrees with those of most nodes`,
     effect: (requests, id, _, { clockSkewMs }) =>
-      `${requests}; it is ${formatDuration(Math.abs(clockSkewMs))} ${clockSkewMs > 0 ? 'ahead' : 'behind'}, and ${id} uses the time of the others`,
+      joinEffects(
+        requests,
+        `it is ${formatDuration(Math.abs(clockSkewMs))} ${clockSkewMs > 0 ? 'ahead' : 'behind'}, and ${id} uses the time of the others`,
+      ),
     action: (id) => `Synchronise the clock of ${id} (NTP)`,
   },
   'catching-up': {
@@ -354,7 +356,7 @@ const isRestored = ({ grant: incarnation, store }: Member): boolean => incarnati
 
 function withTransfers(requests: string, ids: readonly NodeId[], view: MembershipView): string {
   const awaited = ids.filter((id) => isMoving(id, view));
-  return awaited.length === 0 ? requests : `${requests}; pending transfers wait for ${formatList(awaited)}`;
+  return awaited.length === 0 ? requests : joinEffects(requests, `pending transfers wait for ${formatList(awaited)}`);
 }
 
 function isMoving(id: NodeId, view: MembershipView): boolean {

@@ -11,21 +11,28 @@ const health = (id = 'n1'): HealthView => cluster.node(id).api.health();
 const says = (text: string, id = 'n1') =>
   cluster.until(() => health(id).summary.includes(text), `${id} to say: ${text}`, 10_000);
 
+const ONLY_ONE_NODE =
+  'At n1, reads and writes fail with the default quorums. Possibly stale reads (`r=1`) and writes to one node (`w=1`) still work.';
+
 async function started(options: ConstructorParameters<typeof InProcessCluster>[0] = {}): Promise<void> {
   cluster = new InProcessCluster(options);
   await cluster.start();
   await cluster.until(() => cluster.ids.every((id) => health(id).status === 'ok'), 'all to be well');
 }
 
-/** The share of reads and writes with the default quorums that fail through this node. */
-async function failures(id = 'n1') {
-  const { api } = cluster.node(id);
-  const keys = Array.from({ length: 24 }, (_, i) => `k${i}`);
+/** Each key is used once: a fallback can serve reads of a key that was written to it. */
+let usedKeys = 0;
+
+/** The share of reads and writes that fail through n1, with the default quorums or with a quorum of `level`. */
+async function failures({ level, bucket }: { readonly level?: 1; readonly bucket?: string } = {}) {
+  const { api } = cluster.node('n1');
+  const place = bucket === undefined ? {} : { bucket };
+  const keys = Array.from({ length: 24 }, () => `k${usedKeys++}`);
   const failed = async (requests: readonly Promise<unknown>[]) =>
     (await cluster.settle(Promise.allSettled(requests))).filter(({ status }) => status === 'rejected').length;
   return {
-    reads: await failed(keys.map((key) => api.keys.get(get(key)))),
-    writes: await failed(keys.map((key) => api.keys.write(put(key, 'v')))),
+    reads: await failed(keys.map((key) => api.keys.get(get(key, { ...place, ...(level && { r: level }) })))),
+    writes: await failed(keys.map((key) => api.keys.write(put(key, 'v', { ...place, ...(level && { w: level }) })))),
     all: keys.length,
   };
 }
@@ -59,7 +66,7 @@ describe('three nodes', () => {
     await cluster.crash('n2');
     await cluster.crash('n3');
     await says(
-      'n2 and n3 are unreachable: all reads and writes with the default quorums fail. Start them again, or repair the link to them. No node can be replaced',
+      `${ONLY_ONE_NODE} n2 and n3 are unreachable. Start them again, or repair the link to them. Use \`quorate recover\` only if`,
     );
     await says('There is 1 more problem.');
     expect(JSON.stringify(health())).not.toContain('quorate replace');
@@ -72,12 +79,40 @@ describe('three nodes', () => {
     });
     const { reads, writes, all } = await failures();
     expect([reads, writes]).toEqual([all, all]);
+    expect(await failures({ level: 1 })).toMatchObject({ reads: 0, writes: 0 });
+    expect(health().summary).not.toMatch(/metadata|replace/);
+  });
+
+  it('say the same first while two of them hang', async () => {
+    for (const id of ['n2', 'n3']) cluster.pause(id);
+    await says(ONLY_ONE_NODE);
+    const { all, ...failed } = await failures();
+    expect(failed).toEqual({ reads: all, writes: all });
+    expect(await failures({ level: 1 })).toMatchObject({ reads: 0, writes: 0 });
+    expect(health().summary).toContain(ONLY_ONE_NODE);
+    expect(health().summary).not.toMatch(/metadata|replace|cannot serve/);
+  });
+
+  it('promise no write to one node in a linearizable bucket', async () => {
+    await cluster.settle(cluster.node('n1').api.putBucket('names', { conflict: 'refuse' }, 5000));
+    for (const id of ['n2', 'n3']) await cluster.crash(id);
+    await says('(`r=1`) still work; writes to one node (`w=1`) still work, except in linearizable buckets.');
+    const { all, ...failed } = await failures({ level: 1, bucket: 'names' });
+    expect(failed).toEqual({ reads: 0, writes: all });
+  });
+
+  it('promise no write at a node that has restarted alone', async () => {
+    for (const id of cluster.ids) await cluster.crash(id);
+    await cluster.launch('n1');
+    await says('with the default quorums. Possibly stale reads (`r=1`) still work. n2 ');
+    const { all, ...failed } = await failures({ level: 1 });
+    expect(failed).toEqual({ reads: 0, writes: all });
   });
 
   it('advise no replacement while one is down and another one hangs', async () => {
     await cluster.crash('n2');
     cluster.pause('n3');
-    await says('No node can be replaced');
+    await says('Use `quorate recover` only if');
     expect(JSON.stringify(health())).not.toContain('quorate replace');
   });
 
@@ -103,7 +138,7 @@ describe('three nodes', () => {
     await says('The disk of n2 is full: it accepts only deletes. Reads and writes continue, but the loss of one');
     cluster.disk('n3').isFull = true;
     await says(
-      'All writes with the default quorums fail, and reads continue. Free some space on the disk of n2, or delete keys.',
+      'At n1, reads work; writes fail with the default quorums. Writes to one node (`w=1`) still work. The disk of n2 is full: it accepts only deletes. Free some space on the disk of n2, or delete keys.',
     );
     const { reads, writes, all } = await failures();
     expect([reads, writes]).toEqual([0, all]);
@@ -164,11 +199,35 @@ it('a fourth node stands in for writes, but not for all reads', async () => {
   await cluster.crash('n4');
   await says('n4 is unreachable: reads and writes continue, but the loss of one more node would stop some reads');
   await cluster.crash('n3');
-  await says('n3 and n4 are unreachable: some reads with the default quorums fail, and writes continue');
+  await says('At n1, reads fail for some keys, and work for the others; writes work.');
   const { reads, writes, all } = await failures();
   expect(writes).toBe(0);
   expect(reads).toBeGreaterThan(0);
   expect(reads).toBeLessThan(all);
+});
+
+it('five nodes say for which keys requests work, as one after another is lost', async () => {
+  await started({ nodes: 5, n: 3 });
+  const shares = async (asked?: { readonly level: 1 }) => {
+    const { reads, writes, all } = await failures(asked);
+    return [reads, writes].map((failed) => (failed === 0 ? 'none' : failed === all ? 'all' : 'some'));
+  };
+  for (const id of ['n4', 'n5']) await cluster.crash(id);
+  await says(
+    'At n1, reads fail for some keys, and work for the others; writes work. Possibly stale reads (`r=1`) still work. n4 and n5 are unreachable.',
+  );
+  expect([await shares(), await shares({ level: 1 })]).toEqual([
+    ['some', 'none'],
+    ['none', 'none'],
+  ]);
+  for (const id of ['n2', 'n3']) await cluster.crash(id);
+  await says(
+    'At n1, reads and writes fail with the default quorums. Possibly stale reads (`r=1`) still work for some keys; writes to one node (`w=1`) still work.',
+  );
+  expect([await shares(), await shares({ level: 1 })]).toEqual([
+    ['all', 'all'],
+    ['some', 'none'],
+  ]);
 });
 
 it('two of five nodes can be replaced', async () => {
@@ -188,8 +247,9 @@ it('a whole zone that cannot be reached is one problem, seen from both sides', a
   await says('The zone z2 cannot be reached (n3, n6): reads and writes continue');
   expect(health().problems).toHaveLength(1);
   expect(health().summary).toMatch(/Waiting loses no data/);
-  await says('The zones z0 and z1 cannot be reached (n1, n2, n4, n5): all reads', 'n3');
-  await says('No node can be replaced', 'n3');
+  await says('The zones z0 and z1 cannot be reached (n1, n2, n4, n5). Repair', 'n3');
+  expect(health('n3').summary).toMatch(/^At n3, reads /);
+  await says('Use `quorate recover` only if', 'n3');
   await says('Replace the nodes only if');
   for (const a of context) for (const b of there) cluster.mend(a, b);
   for (const id of cluster.ids) await says('All is well.', id);

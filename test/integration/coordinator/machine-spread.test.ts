@@ -57,7 +57,7 @@ describe('three machines with two nodes each', () => {
       expect(await machinesOf(put(key, 'v', { w: 1 }))).toBe('a');
       expect(await cluster.settle(errorOf(api().keys.get(get(key))))).toMatchObject({ code: 'quorum-impossible' });
     }
-    expect(api().health().summary).toContain('all reads and writes with the default quorums fail');
+    expect(api().health().summary).toContain('reads and writes fail with the default quorums');
   });
 
   it('use no fallback on the machine of an owner if the other owners fail during the write', async () => {
