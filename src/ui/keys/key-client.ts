@@ -3,7 +3,7 @@
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
 import { parseExact } from '../../core/text/exact-json.ts';
 import type { CrdtType } from '../../core/versions/version.ts';
-import { Problem, request, sendJson } from '../api.ts';
+import { Problem, request, sendJson, Unreachable } from '../api.ts';
 import { type Draft, draftOf, EMPTY, fieldsOf } from './draft.ts';
 import type { Operation, Version } from './value-text.ts';
 
@@ -21,7 +21,7 @@ interface Result extends Partial<Version>, Omit<Seen, 'versions'> {
 }
 
 /** `query`: the quorum, if it is not the bucket's default. */
-async function readKey(bucket: string, key: string, query = ''): Promise<Seen> {
+export async function readKey(bucket: string, key: string, query = ''): Promise<Seen> {
   return seenIn(await operate(bucket, { op: 'get', key }, [404], query));
 }
 
@@ -130,6 +130,11 @@ function seenIn({ status, siblings, context, etag, ...version }: Result): Seen {
   return { versions, ...(context !== undefined && { context }), ...(etag !== undefined && { etag }) };
 }
 
+/** Whether too few nodes may have responded to a read. If the node waits for them longer than the UI, it seems silent. */
+export function lacksQuorum(error: unknown): boolean {
+  return error instanceof Unreachable || (error instanceof Problem && [503, 504].includes(error.status));
+}
+
 export interface KeyState {
   readonly seen: Seen | undefined;
   readonly error: unknown;
@@ -140,7 +145,7 @@ export interface KeyState {
 
 /** An owner reports a write before the others have it, so an immediate read may miss it. */
 const SECOND_READ_MS = 1000;
-/** The polling interval if the node has no change feed. */
+/** The polling interval if the node has no change feed, or the key has no quorum. */
 const POLL_MS = 4000;
 /** A change feed sends a line at least every 10 s. */
 const SILENT_MS = 15_000;
@@ -173,6 +178,12 @@ export function useKey({ bucket, key }: Address): KeyState {
       outdatedRead.current = latestRead.current;
     };
   }, [bucket, key, read]);
+  useEffect(() => {
+    if (!lacksQuorum(error)) return;
+    // The change feed may stay open through an outage, and does not report the return of the quorum.
+    const timer = setTimeout(() => document.hidden || read(), POLL_MS);
+    return () => clearTimeout(timer);
+  }, [error, read]);
   const ends = seen?.versions.flatMap(({ expires }) => (expires === undefined ? [] : Date.parse(expires))) ?? [];
   const endMs = Math.min(...ends);
   useEffect(() => {

@@ -12,8 +12,9 @@ import { useUnsaved } from '../unsaved.ts';
 import { useAction, usePoll } from '../use-poll.ts';
 import { CrdtValue, type CrdtValueProps, DATA_TYPES, isDataType } from './crdt-value.tsx';
 import { type Draft, draftOf, type Edited, EMPTY, editedFrom } from './draft.ts';
-import { type Address, areSame, change, newName, type Seen, useKey } from './key-client.ts';
+import { type Address, areSame, change, lacksQuorum, newName, type Seen, useKey } from './key-client.ts';
 import { Merge } from './merge.tsx';
+import { StaleReadNotice, useStaleRead } from './stale-read.tsx';
 import { ValueForm } from './value-form.tsx';
 import type { Version } from './value-text.ts';
 import { Download, ValueView } from './value-view.tsx';
@@ -40,9 +41,15 @@ function isUntouched({ seen: { versions }, draft, mine }: Work): boolean {
 
 export function KeyPanel({ address, changed }: KeyPanelProps): VNode {
   const { bucket, key } = address;
-  const { seen, error, read, forget } = useKey(address);
-  const isWritable = mayWrite(useSignal(rights), bucket, key);
-  const [work, keep] = useUnsaved<Work>(JSON.stringify(address), isUntouched);
+  const { seen: latest, error, read, forget } = useKey(address);
+  const stale = useStaleRead(address, error);
+  const isStale = stale.seen !== undefined;
+  const seen = stale.seen ?? latest;
+  const isWritable = mayWrite(useSignal(rights), bucket, key) && !isStale;
+  const [unsaved, keep] = useUnsaved<Work>(JSON.stringify(address), isUntouched);
+  // An unsaved edit is kept, and continues when the quorum is back.
+  const work = isStale ? undefined : unsaved;
+  const isEditing = work !== undefined && seen !== undefined;
   const end = (): void => keep(undefined);
   const reread = async (): Promise<void> => {
     await read();
@@ -67,7 +74,7 @@ export function KeyPanel({ address, changed }: KeyPanelProps): VNode {
     keep({ seen: found, mine, draft: editedFrom(mine) });
   };
   const body = (): ComponentChildren => {
-    if (seen === undefined) return <Missing error={error} />;
+    if (seen === undefined) return null;
     const edit = (draft: Edited): void => keep({ ...(work ?? { seen }), draft });
     const cancel = work === undefined ? undefined : end;
     const [only] = seen.versions;
@@ -96,7 +103,7 @@ export function KeyPanel({ address, changed }: KeyPanelProps): VNode {
     if (only === undefined)
       return (
         <>
-          <p>This key does not exist.</p>
+          <p>{isStale ? 'That node has no value for this key.' : 'This key does not exist.'}</p>
           {isWritable && (
             <Creation address={address} seen={seen} changed={reread}>
               <ValueForm draft={work?.draft ?? EMPTY} edit={edit} verb="Create it" write={write} cancel={cancel} />
@@ -142,7 +149,8 @@ export function KeyPanel({ address, changed }: KeyPanelProps): VNode {
           )}
         </div>
       )}
-      {seen !== undefined && <Missing error={error} />}
+      <Missing error={error} />
+      {(isStale || (lacksQuorum(error) && !isEditing)) && <StaleReadNotice bucket={bucket} stale={stale} />}
       {body()}
     </section>
   );
