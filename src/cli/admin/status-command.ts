@@ -61,7 +61,7 @@ async function status(options: StatusOptions): Promise<number> {
   await show(view, options.json, () => {
     const problems = [
       ...problemLines(view, health),
-      ...describeRetention(states, readableSize),
+      ...describeRetention(states, readableSize, view.leader !== null),
       ...largePartitionLines(states),
       ...releaseLines(states),
       ...secretLines(states),

@@ -19,3 +19,8 @@ it('gives a lower bound beside an earlier release, and advises no replacement of
     expect.stringMatching(/^At least 11B retained for n4: .* once n4 has caught up\.$/),
   ]);
 });
+
+it('advises no replacement without a leader, which it would need', () => {
+  const reports = [keeper('n1', 10, 1), { node: 'n4', failed: 'unreachable' }];
+  expect(describeRetention(reports, String, false)).toEqual([expect.stringMatching(/when n4 returns\.$/)]);
+});

@@ -77,13 +77,11 @@ export function Members({ cluster, ring }: MembersProps): VNode {
           })}
         </tbody>
       </table>
-      {/* These sentences advise replacing a node, which needs a leader. */}
-      {leader !== null &&
-        describeRetention(nodes.data?.nodes ?? [], bytes).map((text) => (
-          <p key={text} class="after">
-            <Prose text={text} />
-          </p>
-        ))}
+      {describeRetention(nodes.data?.nodes ?? [], bytes, leader !== null).map((text) => (
+        <p key={text} class="after">
+          <Prose text={text} />
+        </p>
+      ))}
       {leader !== null && (
         <p class="soft after">
           The metadata leader orders changes of members, settings and tokens. Reads and writes have no leader.
