@@ -150,10 +150,13 @@ it('calls of one key are sent again together, unless a later one has been served
   expect(await errorsOf([read.call('get', 'k'), read.put('k')])).toEqual(['quorum-impossible']);
 });
 
-it('a read whose answer was lost is not sent again after a later write of its key', async () => {
+it('a read whose answer was lost is not sent again after a later write of its key, and has no outcome', async () => {
   const { sizes, call, put } = gathering(() => {
     throw failed('no-answer', 0, { outcome: 'unknown' });
   });
-  expect(await errorsOf([call('get', 'k'), put('k')])).toEqual(['no-answer', 'no-answer']);
+  expect(await Promise.allSettled([call('get', 'k'), put('k')])).toMatchObject([
+    { reason: { code: 'no-answer', outcome: undefined, message: expect.not.stringContaining('outcome') } },
+    { reason: { code: 'no-answer', outcome: 'unknown' } },
+  ]);
   expect(sizes).toEqual([2]);
 });

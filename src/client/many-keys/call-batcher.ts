@@ -166,7 +166,9 @@ export class CallBatcher {
       call.item.op === 'get' ? wrong === 'w' || outcome === 'unknown' : wrong === 'r';
     // A node that rejects a parameter has run no item, so no retry can be out of order.
     const retried = wrong === undefined ? retriedInOrder(calls, isRetried) : new Set(calls.filter(isRetried));
-    for (const waiting of calls) if (!retried.has(waiting)) waiting.reject(error);
+    const ofReads = withoutOutcome(error);
+    for (const waiting of calls)
+      if (!retried.has(waiting)) waiting.reject(waiting.call.item.op === 'get' ? ofReads : error);
     await this.sendBatched([...retried], batch);
   }
 }
@@ -177,6 +179,13 @@ interface Retry {
 }
 
 const NO_PROBLEM = { status: undefined, outcome: undefined, detail: '' };
+
+/** The outcome of a batch concerns only its writes. */
+function withoutOutcome(error: unknown): unknown {
+  if (!(error instanceof ClientError) || error.outcome === undefined) return error;
+  const { outcome: _, ...problem } = error.problem;
+  return new ClientError(problem, 'cause' in error ? { cause: error.cause } : {});
+}
 
 /**
  * The calls that may be retried, except those whose retry would follow a later call of their key: a write would undo
