@@ -56,7 +56,7 @@ export interface Forwarded<Outcome> {
 }
 
 /** The error of a write always has an outcome, and that of a read has none. */
-const isWithoutQuorum = ({ code, details }: StoreError): boolean =>
+const isUnappliedWithoutQuorum = ({ code, details }: StoreError): boolean =>
   code === 'quorum-impossible' && details.outcome !== 'unknown';
 
 /** Coordinates or rejects forwarded requests. `read` throws a StoreError if this node may not coordinate. */
@@ -80,7 +80,7 @@ export function coordinatorHandler<Outcome>(
         failed(error) {
           if (!(error instanceof StoreError) || error instanceof Rejection) return reject(error);
           // Another owner may have the newer view, and with it a quorum (rule restart-in-newer-view).
-          if (isWithoutQuorum(error) && latestEpoch(deps) > view.epoch)
+          if (isUnappliedWithoutQuorum(error) && latestEpoch(deps) > view.epoch)
             return reject(new Rejection('conflict', error.message));
           writeForwardedError(out.reset(), error);
           resolve(request.reply(out.view()));
