@@ -104,6 +104,7 @@ function quotaOfEachSort(quota: number, markedQuota: number): (receipt: EncodedR
 /**
  * Whether the hedge of a put with a client's name may get a mark, which is the same as that of a retry. Why not always?
  * After 64 callers have retried, the next hedge would evict a retry, whose abandoned attempt could erase a later value.
+ * The marks of earlier hedges count too, since nothing tells them from those of retries.
  */
 export const hasFewRetries = (receipts = NO_RECEIPTS): boolean =>
   receipts.filter(({ isRetry, isGenerated }) => isRetry && !isGenerated).length < RECEIPTS_KEPT;
