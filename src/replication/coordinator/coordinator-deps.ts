@@ -37,7 +37,10 @@ export interface ClusterDeps {
   readonly tokenMac: (view: MembershipView) => TokenMac;
   /** What this node may coordinate and read. */
   readonly servingState: ServingState;
-  readonly properties: Pick<PropertySync, 'isInformed' | 'whenCurrent' | 'epoch' | 'latestPeerEpoch'>;
+  readonly properties: Pick<
+    PropertySync,
+    'isInformed' | 'whenCurrent' | 'epoch' | 'latestPeerEpoch' | 'latestEpochAgeMs'
+  >;
   /** Resolves when this node has the view of that epoch, or a later one, or after `withinMs`. */
   readonly waitForEpoch: (epoch: Epoch, withinMs: number) => Promise<void>;
   readonly detector: FailureDetector;

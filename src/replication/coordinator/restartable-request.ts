@@ -11,6 +11,8 @@ import { latestEpoch, withTimeLeft } from './outdated-view.ts';
 /** A request waits for a view only during this share of its timeout, so that its client can still try another node. */
 const WAIT_SHARE = 0.5;
 const WAIT_MS_MAX = 5000;
+/** No request waits for a view that is later than this. Without a metadata leader, it may not come for a whole outage. */
+const OVERDUE_MS = 5000;
 /** With less of its timeout left, a restart would mostly turn "nothing was stored" into an unknown outcome. */
 const LEFT_SHARE_MIN = 0.1;
 
@@ -90,7 +92,8 @@ export class RestartableRequest<Request extends GetRequest | WriteRequest | List
     const { deps } = this;
     const latest = latestEpoch(deps);
     if (latest <= failedIn) return false;
-    const endMs = startedMs + Math.min(WAIT_SHARE * this.request.timeoutMs, WAIT_MS_MAX);
+    const isOverdue = deps.properties.latestEpochAgeMs > OVERDUE_MS;
+    const endMs = startedMs + (isOverdue ? 0 : Math.min(WAIT_SHARE * this.request.timeoutMs, WAIT_MS_MAX));
     for (;;) {
       const view = requireView(deps);
       if (view.epoch >= latest || this.haveOwnersChanged(view, failedIn)) return true;

@@ -83,6 +83,8 @@ export class PropertySync {
   private fetched: Properties | undefined;
   /** The latest epoch that a peer has named. */
   private peerEpoch = 0;
+  /** When this node last heard of an epoch that was later than all it knew. */
+  private laterEpochMs = Number.NEGATIVE_INFINITY;
   private leaseEndMs = Number.NEGATIVE_INFINITY;
   /** Whether a heartbeat has caused a fetch that is still in flight. */
   private isFetching = false;
@@ -101,6 +103,12 @@ export class PropertySync {
 
   get latestPeerEpoch(): number {
     return this.peerEpoch;
+  }
+
+  /** For how long this node has known of its peers' latest epoch, without a pause of its process. */
+  get latestEpochAgeMs(): number {
+    const { clock, detector } = this.deps;
+    return clock.monotonicMs() - Math.max(this.laterEpochMs, detector.resumedMs);
   }
 
   /** The state with the fetched properties, if those are later. It keeps its epoch, members and owners. */
@@ -130,6 +138,7 @@ export class PropertySync {
   }
 
   onPeerEpoch(epoch: number): void {
+    this.noteIfLater(epoch);
     this.peerEpoch = Math.max(this.peerEpoch, epoch);
   }
 
@@ -185,6 +194,10 @@ export class PropertySync {
       unconfirmed.map((id) => askMs > 0 && detector.isUp(id, nowMs) && this.hasEpoch(id, epoch, askMs)),
     );
     return unconfirmed.filter((_, i) => !hasChange[i]);
+  }
+
+  private noteIfLater(epoch: number): void {
+    if (epoch > this.peerEpoch && epoch > this.epoch) this.laterEpochMs = this.deps.clock.monotonicMs();
   }
 
   private get otherMembers(): readonly NodeId[] {
@@ -310,6 +323,7 @@ export class PropertySync {
     const reply = outcome?.kind === 'reply' ? unpackAs(propertiesReply, outcome.body) : undefined;
     if (reply === undefined) return 'uninformed';
     if (reply.later !== undefined && reply.later.epoch > this.epoch) {
+      this.noteIfLater(reply.later.epoch);
       this.fetched = reply.later;
       this.deps.onFetched();
     }

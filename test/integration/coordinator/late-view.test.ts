@@ -160,6 +160,13 @@ describe('a node that learns late of a change of owners (restart-in-newer-view)'
     expect(errors[1]).toMatchObject({ code: 'quorum-impossible', details: { outcome: 'not_applied' } });
   });
 
+  it('still waits for a view after an earlier request has waited in vain', async () => {
+    const { cluster, api, moving, withLateView } = await startWithLateView();
+    const [key = ''] = moving('b');
+    expect(await errorOf(cluster.settle(api.keys.get(get(key))))).toMatchObject({ code: 'quorum-impossible' });
+    expect(valuesOf(await withLateView(api.keys.get(get(key, LONG))))).toEqual(['old']);
+  });
+
   it.each([
     { ageMs: 0, grows: false },
     { ageMs: 50, grows: true },
@@ -212,6 +219,24 @@ describe('a node that learns late of a change of owners (restart-in-newer-view)'
     await cluster.pass(3000);
     expect(valuesOf(await cluster.settle(api.keys.get(get(key, { r: 'all' }))))).toEqual(['1']);
   });
+});
+
+it('stops waiting for a view that cannot come without a leader', async () => {
+  const cluster = new InProcessCluster({ nodes: 3, n: 3 });
+  await cluster.start();
+  const leader = cluster.node('n1').membership.leader ?? '';
+  const [late = ''] = ['n1', 'n2', 'n3'].filter((id) => id !== leader);
+  const { api, membership } = cluster.node(late);
+  cluster.loses = (_from, to, message) => to === late && isRaft(message);
+  await cluster.settle(cluster.node(leader).api.putBucket('lww', { conflict: 'lww' }, 5000));
+  cluster.loses = (from, to, message) => from === leader || to === leader || isRaft(message);
+  await cluster.pass(10_000);
+  expect(membership.properties.latestPeerEpoch).toBeGreaterThan(membership.view?.epoch ?? 0);
+
+  const errors: unknown[] = [];
+  api.keys.write(put('k', 'v', { w: 'all', ...LONG })).catch((error: unknown) => errors.push(error));
+  await cluster.pass(200);
+  expect(errors).toMatchObject([{ code: 'quorum-impossible', details: { outcome: 'not_applied' } }]);
 });
 
 it('says of a linearizable read that has timed out that its proposer has not responded', async () => {

@@ -3,15 +3,20 @@ import { describeMissingNodes, StoreError } from '../../../src/platform/contract
 import type { GetRequest, KeyApi, WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import type { Simulation } from '../simulation.ts';
 
-/** Of its timeout, a request waits half for a view, and needs a tenth to start again. The rest is for wrong clocks. */
-const WAITED_SHARE_MIN = 0.45;
-const RESTARTED_SHARE_MAX = 0.8;
+/**
+ * The share of its timeout that a request must have used before it may fail. It waits half for a view, and needs a tenth
+ * to start again. The margins are for wrong clocks.
+ */
+const USED_SHARE_MIN = { withOldView: 0.45, withNewView: 0.8 };
+/** No request waits for a view that is later than this, as docs/inside/mechanisms.md states it. */
+const OVERDUE_MS = 5000;
 /** No request waits for less. */
 const TIMER_STEP_MS = 1;
 
 /**
  * Rule restart-in-newer-view: while all nodes are up, a request that owners have rejected for its view gets a 503 only
- * if its node has waited for the newer view in vain, or if its time is nearly over. Returns the keys, watched for that.
+ * if its node has waited for the newer view in vain, if that view is overdue, or if its time is nearly over. Returns
+ * the keys, watched for that.
  */
 export function watchStaleViews(simulation: Simulation, node: NodeId, keys: KeyApi): KeyApi {
   const watched = <Result>(request: GetRequest | WriteRequest, result: Promise<Result>): Promise<Result> => {
@@ -36,10 +41,12 @@ function judge(simulation: Simulation, id: NodeId, request: GetRequest, tookMs: 
   if (!(error instanceof StoreError) || error.code !== 'quorum-impossible') return;
   const text = `${error.message} (${describeMissingNodes(error.details)})`;
   const changedIn = /stale view: partition \d+ changed in epoch (\d+)/.exec(text)?.[1];
-  const view = simulation.machines.find((machine) => machine.id === id)?.node?.membership.view;
+  const { view, properties } = simulation.machines.find((machine) => machine.id === id)?.node?.membership ?? {};
   if (changedIn === undefined || view === undefined || !areAllUp(simulation)) return;
   simulation.tally.judged('stale views');
-  const shareMin = view.epoch < Number(changedIn) ? WAITED_SHARE_MIN : RESTARTED_SHARE_MAX;
+  const hasOldView = view.epoch < Number(changedIn);
+  if (hasOldView && (properties?.latestEpochAgeMs ?? 0) > OVERDUE_MS) return;
+  const shareMin = hasOldView ? USED_SHARE_MIN.withOldView : USED_SHARE_MIN.withNewView;
   if (tookMs + TIMER_STEP_MS >= shareMin * request.timeoutMs) return;
   const when = `after ${Math.round(tookMs)} of ${request.timeoutMs} ms, in epoch ${view.epoch}`;
   simulation.violated('stale views', `${request.bucket}/${request.key} at ${id} failed ${when}: ${text}`);
