@@ -162,15 +162,21 @@ class RaceChecker {
     return this.whyUnchecked(put) ?? this.whyForgotten(put) ?? (mayHaveRaced(put) ? 'a retry raced' : undefined);
   }
 
-  /** The mark of a hedge removes earlier copies. Only eight receipts guard against a hedge that is late itself. */
+  /**
+   * The mark of a hedge removes earlier copies. Only eight receipts guard against a hedge that is late itself. Puts with
+   * an `Idempotency-Key` and without one are counted apart.
+   */
   private whyForgotten(put: RacingWrite): Excuse | undefined {
-    if (isKeyed(put)) return undefined;
+    // The retry of a client has the same mark, but is no hedge.
+    if ((put.operation.retries ?? []).length > 0) return undefined;
     const isLate = (hedge: Dot): boolean => !put.contexts.some((context) => hasDot(context, hedge));
     const hedges = this.simulation.racing.events.filter(
       ({ key, dot, write }) =>
         key === this.race.key && write?.attempt === 'retry' && put.copies.some((copy) => sameDot(copy, dot)),
     );
-    const later = this.race.writes.filter((other) => other !== put && !isKeyed(other) && endOf(other) >= put.beganMs);
+    const later = this.race.writes.filter(
+      (other) => other !== put && isKeyed(other) === isKeyed(put) && endOf(other) >= put.beganMs,
+    );
     const isForgotten = hedges.some(({ dot }) => isLate(dot)) && later.length > RECEIPTS_KEPT;
     return isForgotten ? 'eight later puts were forwarded' : undefined;
   }

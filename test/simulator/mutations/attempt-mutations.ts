@@ -179,6 +179,15 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
     ...SIMULATED,
   },
   {
+    name: 'in a simulation, the hedge of a put with an Idempotency-Key has no mark',
+    rule: 'retries-stay-remembered',
+    file: 'replication/coordinator/write/write-machine.js',
+    find: 'hasFewRetries(this.write.receipts)',
+    replace: 'false',
+    checkers: ['back', 'racing puts'],
+    ...SIMULATED,
+  },
+  {
     name: 'the receipt of a retry goes because time has passed',
     file: 'replication/repair/anti-entropy/spent-receipts.js',
     find: 'return this.stability.isStable(',

@@ -6,8 +6,12 @@ import type { Stall } from './retried-calls.ts';
 /** More than the eight receipts that a key keeps of writes that were not retried. */
 const LATER_WRITES = 10;
 const WRITE_EVERY_MS = 15;
-/** More than the eight retries that a key remembers during an upgrade, and fewer than the 64 after it. */
+/** More than the eight receipts of other writes, and fewer than the 64 retries that a key remembers. */
 const CALLERS = { least: 12, most: 24 };
+/** A stall's faults begin 1 ms early, and a blind put with an `Idempotency-Key` first reads for two round trips. */
+const LEAD_MS = { least: 2.8, most: 3.6 };
+/** As the Node client sends its writes with `retryWrites`. */
+const KEYED = { retries: [], sendsAges: true } as const;
 
 type Operation = Omit<RacingOperation, 'id'>;
 
@@ -21,16 +25,17 @@ export function drawAbandonedPuts(
   return stalls.flatMap((stall, key) => draw(dice, shape, stall, key)).map((operation, id) => ({ id, ...operation }));
 }
 
-/** One caller or many abandon a put or delete. Only if no node forwards: a keyed first attempt's hedge has no mark. */
-function drawRetried(dice: Dice, { nodes, upgraded }: ClusterShape, stall: Stall, key: number): readonly Operation[] {
+/** One caller or many abandon a put or delete. Only if no node forwards: first attempts would be hedged too. */
+function drawRetried(dice: Dice, { nodes }: ClusterShape, stall: Stall, key: number): readonly Operation[] {
   const { kind, node, atMs, forMs } = stall;
   const [other, afterMs] = [(node + dice.whole(1, nodes - 1)) % nodes, dice.whole(20, 60)];
   const put = {
     ...plainPut(key, other),
-    ...({ isLww: dice.chance(0.3), retries: [], sendsAges: true } as const),
+    ...KEYED,
+    isLww: dice.chance(0.3),
     ...(dice.chance(0.5) && ({ context: 'fresh' } as const)),
   };
-  const callers = upgraded === undefined && dice.chance(0.4) ? dice.whole(CALLERS.least, CALLERS.most) : 1;
+  const callers = dice.chance(0.4) ? dice.whole(CALLERS.least, CALLERS.most) : 1;
   const abandoned = Array.from({ length: callers }, (_, caller) => ({
     ...{ ...put, atMs, node, retries: [{ node: other, afterMs: afterMs + caller }] },
     ...(put.context && ({ context: 'earlier' } as const)),
@@ -40,25 +45,41 @@ function drawRetried(dice: Dice, { nodes, upgraded }: ClusterShape, stall: Stall
   return [{ ...put, atMs: atMs - 100 }, ...abandoned, ...laterWrites(dice, put, atMs + afterMs + callers)];
 }
 
-/** Puts without an `Idempotency-Key` at another node, which hedges them if the stalled node is their first owner. */
-function drawForwarded(dice: Dice, { nodes, upgraded }: ClusterShape, stall: Stall, key: number): readonly Operation[] {
-  if (upgraded !== undefined || !['paused', 'slow'].includes(stall.kind)) return [];
+/** Puts at another node, which hedges them if the stalled node is their first owner. Each node has two keys. */
+function drawForwarded(dice: Dice, { nodes }: ClusterShape, stall: Stall, key: number): readonly Operation[] {
+  if (!['paused', 'slow'].includes(stall.kind)) return [];
   const others = Array.from({ length: nodes }, (_, node) => node).filter((node) => node !== stall.node);
+  const [beforeMs, laterMs] = [stall.atMs - 100, stall.atMs + 4 * WRITE_EVERY_MS];
   return others.flatMap((node) => {
-    const put = plainPut(key * nodes + node, node);
-    // With a context, it reads nothing first. A read would show that the owner is slow, and the put would avoid it.
-    const hedged = { ...put, atMs: stall.atMs, context: 'earlier' } as const;
-    return [{ ...put, atMs: stall.atMs - 100 }, hedged, ...laterWrites(dice, put, stall.atMs + 4 * WRITE_EVERY_MS)];
+    const put = plainPut(2 * (key * nodes + node), node);
+    const keyed = { ...put, ...KEYED, key: put.key + 1 };
+    // A read during the stall would show that the owner is slow, and the put would avoid it. With a context, it reads
+    // nothing. With an `Idempotency-Key`, only the hedge of a blind put gets a mark, so that put reads just before.
+    const leadMs = LEAD_MS.least + (LEAD_MS.most - LEAD_MS.least) * dice.next();
+    return [
+      { ...put, atMs: beforeMs },
+      { ...put, atMs: stall.atMs, context: 'earlier' } as const,
+      ...laterWrites(dice, put, laterMs),
+      { ...keyed, atMs: beforeMs },
+      { ...keyed, atMs: stall.atMs - leadMs },
+      // The late copy of a blind put loses to a later put, so only a delete shows it.
+      ...laterWrites(dice, keyed, laterMs, 1),
+    ];
   });
 }
 
 const plainPut = (key: number, node: number) =>
   ({ key, node, kind: 'put', isLww: false, level: 'quorum', sloppy: false, timeoutMs: 2000 }) as const;
 
-function laterWrites(dice: Dice, put: Omit<Operation, 'atMs'>, sinceMs: number): readonly Operation[] {
+function laterWrites(
+  dice: Dice,
+  put: Omit<Operation, 'atMs'>,
+  sinceMs: number,
+  deleteChance = 0.5,
+): readonly Operation[] {
   return Array.from({ length: LATER_WRITES }, (_, at) => ({
     ...put,
     atMs: sinceMs + (at + 1) * WRITE_EVERY_MS,
-    ...(at === LATER_WRITES - 1 && dice.chance(0.5) && ({ kind: 'delete' } as const)),
+    ...(at === LATER_WRITES - 1 && dice.chance(deleteChance) && ({ kind: 'delete' } as const)),
   }));
 }

@@ -52,7 +52,7 @@ export function drawRacePlan(seed: number): Plan {
     agreedOperations,
     faults: [...drawDelays(dice, shape, healMs), ...outages].sort((a, b) => a.atMs - b.atMs),
   };
-  const hasForwardedPuts = shape.nodes > shape.n && races.length > 0 && shape.upgraded === undefined;
+  const hasForwardedPuts = shape.nodes > shape.n && races.length > 0;
   return hasForwardedPuts && dice.chance(0.2) ? inWaves(plan) : plan;
 }
 
