@@ -4,12 +4,12 @@ import { projectFile } from '../../tidy/project-files.ts';
 import { HAS_PROMTOOL, promtool, returns, type Series, testRules } from './promtool.ts';
 
 const { text } = projectFile('deploy/prometheus-alerts.yaml');
-const ALERTS: readonly string[] = parse(text).groups.flatMap(({ rules }: { rules: { alert: string }[] }) =>
-  rules.map(({ alert }) => alert),
-);
+const RULES: readonly { alert?: string }[] = parse(text).groups.flatMap(({ rules }: { rules: object[] }) => rules);
+const ALERTS = RULES.flatMap(({ alert }) => alert ?? []);
 
 const MINUTES = 90;
 const always = (value: number): string => `${value}x${MINUTES}`;
+const repeated = (values: string): string => Array(MINUTES).fill(values).join(' ');
 const NODE = 'job="quorate",instance="a:8081"';
 
 /** A node without problems, which started long ago. */
@@ -26,6 +26,8 @@ const PROBLEMS: readonly (readonly [string, number, Series])[] = [
   ['QuorateNodeNotReady', 6, { up: '1 0x9', quorate_ready: '1 stale' }],
   ['QuorateNodeNotReady', 6, { quorate_ready: '1 0x9' }],
   ['QuorateNodeNotReady', 6, { up: '1 0 1 0 1 0 1', quorate_ready: '1 stale 0 stale 0 stale 0' }],
+  ['QuorateNodeNotReady', 6, { quorate_ready: '1 stale' }],
+  ['QuorateNodeRestartsOften', 4, { process_start_time_seconds: '0+60x9' }],
   ['QuorateMembersNotUp', 6, { quorate_members_suspect: '0 1 0x9', quorate_members_down: '0 0 1x9' }],
   ['QuorateNoTargets', 6, { up: '1 stale' }],
   ['QuorateProvisionalReads', 2, { quorate_provisional_reads: '0 1x9' }],
@@ -50,6 +52,41 @@ const PROBLEMS: readonly (readonly [string, number, Series])[] = [
   ['QuorateExpiryDelayed', 1, { quorate_expiry_delay_seconds: '5 6' }],
 ];
 
+/** For each alert, a problem that comes and goes. */
+const FLAPPING: readonly (readonly [string, Series])[] = [
+  ['QuorateNodeNotReady', { up: repeated('1 0x3'), quorate_ready: repeated('1 stale _x3') }],
+  ['QuorateNodeRestartsOften', { process_start_time_seconds: '0x3 stale 300x3 stale 600x3 stale 900x3 stale 1200x20' }],
+  ['QuorateMembersNotUp', { quorate_members_suspect: repeated('0 1') }],
+  ['QuorateNoTargets', { up: repeated('1 stale _x3') }],
+  ['QuorateProvisionalReads', { quorate_provisional_reads: repeated('0 0 1') }],
+  ['QuorateSlowNodeOrLink', { quorate_findings: repeated('0 1') }],
+  ['QuorateProcessPaused', { quorate_paused_ratio: repeated('0 0.3') }],
+  ['QuorateCatchingUp', { quorate_catching_up: repeated('0 1x3') }],
+  ['QuorateReplicasDiverged', { quorate_sync_diverged_seconds: repeated('0 301+60x3') }],
+  ['QuorateHintsPileUp', { quorate_hints: '0 1x7 2x7 3x7 4x7 5x7' }],
+  ['QuorateHintsPileUp', { quorate_hints_refused_total: '0 1x7 2x7 3x7 4x7 5x7' }],
+  ['QuorateRetainedDataFillsDisk', { quorate_retained_for_peer_bytes: repeated('500 501') }],
+  ['QuorateDiskFull', { quorate_disk_full: repeated('0 0 1') }],
+  ['QuorateDiskStalled', { quorate_disk_stalled: repeated('0 0 1') }],
+  ['QuorateDiskSlow', { quorate_flush_seconds: repeated('0 0.2') }],
+  ['QuorateDataDamaged', { quorate_damaged_keys: repeated('0 1 0 0'), quorate_hints_damaged: repeated('0 0 0 1') }],
+  ['QuorateDiskLosesData', { quorate_record_losses_total: repeated('1 stale'), process_start_time_seconds: always(0) }],
+  ['QuorateClockSkewed', { quorate_clock_lead_seconds: repeated('0 0.6 0 -0.6') }],
+];
+
+/** The alert, and the only metric of its rule that a node exports. */
+const PARTS: readonly (readonly [string, Series])[] = [
+  ['QuorateMembersNotUp', { quorate_members_down: always(1) }],
+  ['QuorateMembersNotUp', { quorate_members_suspect: always(1) }],
+  ['QuorateHintsPileUp', { quorate_hints: '0+1x30' }],
+  ['QuorateHintsPileUp', { quorate_hints_refused_total: '0+1x30' }],
+  ['QuorateDataDamaged', { quorate_damaged_keys: always(1) }],
+  ['QuorateDataDamaged', { quorate_content_corrupt: always(1) }],
+  ['QuorateDataDamaged', { quorate_hints_damaged: always(1) }],
+  ['QuorateDiskLosesData', { quorate_record_losses_total: '0 1x30' }],
+  ['QuorateDiskLosesData', { quorate_content_mismatches_total: '0 1x30' }],
+];
+
 const HARMLESS: Readonly<Record<string, Series>> = {
   'a healthy node': {},
   'a restart of four minutes': {
@@ -63,6 +100,13 @@ const HARMLESS: Readonly<Record<string, Series>> = {
     quorate_sync_diverged_seconds: '0+60x6 0x83',
   },
   'one stalled write': { quorate_disk_stalled: '0 1 0x88', quorate_flush_seconds: '0 2 0x88' },
+  'three restarts in an hour': {
+    up: `${'1x13 0 '.repeat(3)}1x45`,
+    quorate_ready: `${'1x13 stale '.repeat(3)}1x45`,
+    process_start_time_seconds: '0x14 900x14 1800x14 2700x45',
+  },
+  'the first scrape of a new Prometheus': { up: '_ 1x89' },
+  'hints that are delivered again and again': { quorate_hints: repeated('0+100x3 0x2') },
   'a loss long ago': { quorate_record_losses_total: always(1) },
 };
 
@@ -83,8 +127,29 @@ function haveFired(alerts: readonly string[], minute: number): object {
   return returns(query, minute, labels);
 }
 
+/** Checks that exactly these alerts fire in each of these minutes. */
+function fire(alerts: readonly string[], minutes: readonly number[]): object[] {
+  const labels = alerts.map((alert) => `{alertname="${alert}"}`);
+  return minutes.map((minute) => returns('count by (alertname) (ALERTS{alertstate="firing"})', minute, labels));
+}
+
+/** A machine with one state a minute: `-` is down, `s` is starting, and `r` is ready. */
+function machine(name: string, states: string, membersDown: string, processes: readonly string[] = ['']): Series {
+  const target = `job="quorate",instance="${name}:8081"`;
+  const whileUp = (value: (minute: number) => unknown): string =>
+    [...states].map((state, minute) => (state === '-' ? 'stale' : value(minute))).join(' ');
+  const ofProcess = (node: string) => [
+    [`quorate_ready{${target},node="${node}"}`, whileUp((minute) => Number(states[minute] === 'r'))],
+    [`quorate_members_down{${target},node="${node}"}`, whileUp((minute) => membersDown[minute] ?? 0)],
+    [`process_start_time_seconds{${target},node="${node}"}`, whileUp((minute) => 60 * states.lastIndexOf('-', minute))],
+  ];
+  const up = [...states].map((state) => Number(state !== '-')).join(' ');
+  return { [`up{${target}}`]: up, ...Object.fromEntries(processes.flatMap(ofProcess)) };
+}
+
 it('every alert has a problem here that fires it', () => {
   expect([...new Set(PROBLEMS.map(([alert]) => alert))]).toEqual(ALERTS);
+  expect([...new Set(FLAPPING.map(([alert]) => alert)), 'QuorateExpiryDelayed']).toEqual(ALERTS);
 });
 
 it('the manual names only alerts that exist', () => {
@@ -96,12 +161,79 @@ it('the manual names only alerts that exist', () => {
 describe.skipIf(!HAS_PROMTOOL)('Prometheus', () => {
   it('accepts the configuration, and finds the rules', () => {
     const output = promtool(['check', 'config', 'prometheus.yaml'], { 'quorate.token': '', 'quorate-ca.pem': '' });
-    expect(output).toContain(`${ALERTS.length} rules found`);
+    expect(output).toContain(`${RULES.length} rules found`);
   });
 
   it.each(PROBLEMS)('fires only %s, in minute %i and not before, for %j', (alert, minute, changes) => {
     const checks = [haveFired([], minute - 1), haveFired([alert], minute)];
     expect(testRules(nodeWith(changes), { promql_expr_test: checks })).toContain('SUCCESS');
+  });
+
+  it.each(FLAPPING)('fires only %s, without a break, if its problem comes and goes', (alert, changes) => {
+    const checks = fire([alert], [25, 26, 27, 28, 29, 30]);
+    expect(testRules(nodeWith(changes), { promql_expr_test: checks })).toContain('SUCCESS');
+  });
+
+  it('fires QuorateExpiryDelayed each time, and only while the node reports a delay', () => {
+    const series = nodeWith({ quorate_expiry_delay_seconds: '0 60 0 60 stale' });
+    const checks = [...fire(['QuorateExpiryDelayed'], [1, 3]), ...fire([], [0, 2, 4])];
+    expect(testRules(series, { promql_expr_test: checks })).toContain('SUCCESS');
+  });
+
+  it.each(PARTS)('fires %s for %j, although its other series are absent', (alert, part) => {
+    const present = Object.entries({ up: always(1), quorate_ready: always(1), ...part });
+    const series = Object.fromEntries(present.map(([name, values]) => [`${name}{${NODE}}`, values]));
+    expect(testRules(series, { promql_expr_test: fire([alert], [20]) })).toContain('SUCCESS');
+  });
+
+  it.each([
+    ['QuorateNodeNotReady', 'cannot be scraped', { [`up{${NODE}}`]: always(0) }],
+    ['QuorateNodeNotReady', 'is another program', { [`up{${NODE}}`]: always(1) }],
+    ['QuorateNoTargets', 'is in another job', { 'up{job="other"}': always(1) }],
+  ])('fires only %s if all metrics are absent, because the target %s', (alert, _, series) => {
+    expect(testRules(series, { promql_expr_test: [haveFired([alert], 20)] })).toContain('SUCCESS');
+  });
+
+  it('keeps the alerts of a node whose series are absent at every third scrape', () => {
+    const gaps = repeated('1 1 stale');
+    const series = nodeWith({ quorate_disk_full: gaps, quorate_catching_up: gaps, quorate_damaged_keys: gaps });
+    const checks = fire(['QuorateCatchingUp', 'QuorateDiskFull', 'QuorateDataDamaged'], [20, 21, 22]);
+    expect(testRules(series, { promql_expr_test: checks })).toContain('SUCCESS');
+  });
+
+  it('ends alerts 10 minutes after their problems', () => {
+    const problem = '1x29 0x20';
+    const series = nodeWith({ quorate_ready: '0x29 1x20', quorate_disk_full: problem, quorate_catching_up: problem });
+    const checks = [...fire(['QuorateNodeNotReady', 'QuorateCatchingUp', 'QuorateDiskFull'], [30]), ...fire([], [40])];
+    expect(testRules(series, { promql_expr_test: checks })).toContain('SUCCESS');
+  });
+
+  it.each([
+    ['is down for four of every five minutes', 'r----', ['']],
+    ['has two processes, and fails at every start', 's-', ['n1', 'n1.2']],
+  ])('fires for a machine that %s, alone or beside a healthy one', (_, cycle, processes) => {
+    const states = cycle.repeat(20);
+    const crashing = machine('a', states, '', processes);
+    const observer = machine('b', 'r'.repeat(40), states.replace(/[-s]/g, '1').replaceAll('r', '0'));
+    const alerts = ['QuorateNodeNotReady', 'QuorateNodeRestartsOften'];
+    const alone = [...fire(['QuorateNodeNotReady'], [7]), ...fire(alerts, [28, 29, 30])];
+    const observed = fire([...alerts, 'QuorateMembersNotUp'], [28, 29, 30]);
+    expect(testRules(crashing, { promql_expr_test: alone })).toContain('SUCCESS');
+    expect(testRules({ ...crashing, ...observer }, { promql_expr_test: observed })).toContain('SUCCESS');
+  });
+
+  it('fires nothing for three rolling restarts in a row, in which each of five machines takes four minutes', () => {
+    const machines = [0, 1, 2, 3, 4].map((turn) => {
+      const round = `${'rrrr'.repeat(turn)}---s${'rrrr'.repeat(4 - turn)}`;
+      return machine(`m${turn}`, `r${round.repeat(3)}${'r'.repeat(20)}`, `0${'1'.repeat(60)}`, ['p', 'p.2']);
+    });
+    expect(testRules(Object.assign({}, ...machines), { promql_expr_test: [haveFired([], 80)] })).toContain('SUCCESS');
+  });
+
+  it('names the one process of a machine that is not ready', () => {
+    const series = { ...machine('a', 'r'.repeat(9), '', ['n1']), [`quorate_ready{${NODE},node="n1.2"}`]: always(0) };
+    const check = returns('count by (node) (ALERTS{alertname="QuorateNodeNotReady"})', 6, ['{node="n1.2"}']);
+    expect(testRules(series, { promql_expr_test: [check] })).toContain('SUCCESS');
   });
 
   it.each(Object.entries(HARMLESS))('fires nothing for %s', (_, changes) => {
@@ -111,9 +243,9 @@ describe.skipIf(!HAS_PROMTOOL)('Prometheus', () => {
   it('fires nothing for a rolling restart in which some member is down at every scrape', () => {
     const series = {
       ...nodeWith({ quorate_members_down: '0 1x11 0x9' }),
-      'up{job="quorate",instance="b:8081"}': '1 0x3 1x17',
-      'up{job="quorate",instance="c:8081"}': '1x4 0x3 1x13',
-      'up{job="quorate",instance="d:8081"}': '1x8 0x3 1x9',
+      ...machine('b', 'r----rrrrrrrrrrrrrrrr', ''),
+      ...machine('c', 'rrrrr----rrrrrrrrrrrr', ''),
+      ...machine('d', 'rrrrrrrrr----rrrrrrrr', ''),
     };
     expect(testRules(series, { promql_expr_test: [haveFired([], 20)] })).toContain('SUCCESS');
   });

@@ -41,10 +41,15 @@ describe.each(['deploy/prometheus-alerts.yaml', 'docs/grafana.json', 'docs/monit
   });
 });
 
+interface Panel {
+  readonly type: string;
+  readonly title: string;
+  readonly targets?: readonly { expr: string }[];
+  readonly fieldConfig?: { defaults: { thresholds?: { steps: readonly { color: string }[] } } };
+}
+
 describe.skipIf(!HAS_PROMTOOL)('the dashboard', () => {
-  const panels: readonly { title: string; targets?: { expr: string }[] }[] = JSON.parse(
-    projectFile('docs/grafana.json').text,
-  ).panels;
+  const panels: readonly Panel[] = JSON.parse(projectFile('docs/grafana.json').text).panels;
   /** As Grafana sends them when all nodes are selected. */
   const queries = panels.flatMap(({ title, targets = [] }) =>
     targets.map(({ expr }) => ({
@@ -52,6 +57,29 @@ describe.skipIf(!HAS_PROMTOOL)('the dashboard', () => {
       query: expr.replaceAll('$instance', '.*').replaceAll('$__rate_interval', '5m'),
     })),
   );
+  const queryOf = (panel: string) => queries.find(({ title }) => title === panel)?.query;
+
+  it.each(panels.filter(({ type }) => type === 'stat'))('shows the present in $title, and no data in red', (panel) => {
+    expect(panel.targets).toMatchObject([{ instant: true, range: false }]);
+    expect(panel.fieldConfig?.defaults.thresholds?.steps[0]?.color).toBe('red');
+  });
+
+  it('shows no ready node, a failed scrape, and nothing else once every node is dead', async () => {
+    const text = await scrape();
+    const alive = Object.entries(seriesOf('quorate', [text, text]));
+    const series = Object.fromEntries(
+      alive.map(([name, values]) => [name, `${values} ${name.startsWith('up{') ? '0x9' : 'stale'}`]),
+    );
+    const others = queries.filter(({ title }) => title !== 'Ready nodes' && title !== 'Failed scrapes');
+    const checks = [
+      returns(`(${queryOf('Failed scrapes')}) == 0`, 1, ['{}']),
+      returns(`(${queryOf('Failed scrapes')}) == 1`, 2, ['{}']),
+      returns(`(${queryOf('Ready nodes')}) == 0`, 2, ['{}']),
+      // A rate lasts as long as its range has samples.
+      ...others.map(({ query }) => returns(query, query.includes('rate(') ? 6 : 2, [])),
+    ];
+    expect(testRules(series, { promql_expr_test: checks })).toContain('SUCCESS');
+  });
 
   it('has data in every panel for a node without errors, and shows no other programs', async () => {
     const text = await scrape();
@@ -69,7 +97,6 @@ describe.skipIf(!HAS_PROMTOOL)('the dashboard', () => {
     const before = await scrape();
     await http.request('DELETE', '/v1/kv/b/k?w=x');
     const after = await scrape();
-    const queryOf = (panel: string) => queries.find(({ title }) => title === panel)?.query;
     const checks = [
       returns(`(${queryOf('Requests')}) > 0`, 2, ['{method="GET"}', '{method="DELETE"}']),
       returns(`(${queryOf('Errors')}) > 0`, 2, ['{code="bad-parameter"}']),
@@ -81,7 +108,7 @@ describe.skipIf(!HAS_PROMTOOL)('the dashboard', () => {
 /** What Prometheus stores of scrapes that are a minute apart. */
 function seriesOf(job: string, scrapes: readonly string[]): Series {
   const samples = scrapes.map((text) => {
-    const lines = [...text.matchAll(/^(\w+)(?:\{(.*)\})? (\S+)$/gm)];
+    const lines = [...`up 1\n${text}`.matchAll(/^(\w+)(?:\{(.*)\})? (\S+)$/gm)];
     const target = `job="${job}",instance="${job}:8081"`;
     return new Map(lines.map(([, name, labels = '', value]) => [`${name}{${target},${labels}}`, value]));
   });
