@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { StoreError } from '../../../src/platform/contracts/errors.ts';
 import { Buckets } from '../../../src/server/redis/keys/buckets.ts';
 import { connectRedis } from '../../support/cluster-redis.ts';
@@ -86,4 +86,42 @@ it('keeps a blocked client waiting if the bucket is deleted just before its item
   await cluster.pass(6000);
   await cluster.settle(producer('RPUSH', 'jobs', 'new'));
   expect(await cluster.settle(popped)).toBe('*2\r\n$4\r\njobs\r\n$3\r\nnew\r\n');
+});
+
+describe('a read that the creation of its bucket overtakes', () => {
+  let cluster: InProcessCluster;
+
+  /** The next read of n2 waits before it begins, as it may for its disk. */
+  function delayRead(method: 'get' | 'list', meanwhile: () => Promise<unknown>): void {
+    const { keys } = cluster.node('n2').api;
+    const original = keys[method];
+    const delayed = async (request: unknown) => {
+      Object.assign(keys, { [method]: original });
+      await meanwhile();
+      return Reflect.apply(original, keys, [request]);
+    };
+    Object.assign(keys, { [method]: delayed });
+  }
+
+  beforeEach(async () => {
+    cluster = new InProcessCluster({ partitions: 2 });
+    await cluster.start();
+  });
+
+  it.each([
+    ['GET', '$-1\r\n'],
+    ['SUNION', '*0\r\n'],
+  ])('waits for the end of the conversion: %s', async (command, reply) => {
+    const { proposals } = cluster.node('n2').membership;
+    delayRead('get', () => proposals.putBucket('redis', { conflict: 'refuse' }, 2000, 'closed'));
+    expect(await cluster.settle(connectRedis(cluster, 'n2')(command, 'a'))).toBe(reply);
+  });
+
+  it.each([
+    ['GET', 'get', '$1\r\n1\r\n'],
+    ['KEYS', 'list', '*1\r\n$1\r\na\r\n'],
+  ] as const)('does not take the first key for one that was written over HTTP: %s', async (command, method, reply) => {
+    delayRead(method, () => connectRedis(cluster, 'n1')('SET', 'a', '1'));
+    expect(await cluster.settle(connectRedis(cluster, 'n2')(command, 'a'))).toBe(reply);
+  });
 });

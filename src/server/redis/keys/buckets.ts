@@ -61,6 +61,21 @@ export class Buckets {
     return this.isReady(bucket) || !this.isLinearizable(bucket) ? undefined : this.whenWritable(bucket);
   }
 
+  /**
+   * Runs a read once the bucket is readable. A conversion can overtake a read of an eventual bucket, which is then
+   * rejected, or takes the first keys for those of HTTP clients. Such a read is repeated.
+   */
+  read<Result>(bucket: string, run: () => Promise<Result>): Promise<Result> {
+    if (this.isReady(bucket)) return run();
+    const readable = this.whenReadable(bucket);
+    if (readable !== undefined) return readable.then(run);
+    return run().catch((error: unknown) => {
+      const { code } = storeError(error);
+      if ((code !== 'not-ready' && code !== 'conflict') || !this.isLinearizable(bucket)) throw error;
+      return this.read(bucket, run);
+    });
+  }
+
   /** Resolves once the bucket accepts writes. Errors: `conflict` if it is used in another way; those of `putBucket`. */
   whenWritable(bucket: string): Promise<void> {
     const rejected = this.isLinearizable(bucket) ? undefined : this.rejected.get(bucket);

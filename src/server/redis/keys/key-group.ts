@@ -109,11 +109,11 @@ export class KeyGroup implements Work {
   private begin(): void {
     const { buckets } = this.queue.deps;
     const { bucket } = this.target;
-    const run = (): void => (this.isWrite ? this.write() : this.read());
-    const ready =
-      this.isWrite && !buckets.isReady(bucket) ? buckets.whenWritable(bucket) : buckets.whenReadable(bucket);
-    if (ready === undefined) return run();
-    ready.then(run).catch(this.failed);
+    if (this.isWrite && buckets.isReady(bucket)) return this.write();
+    const running = this.isWrite
+      ? buckets.whenWritable(bucket).then(() => this.write())
+      : buckets.read(bucket, () => this.read());
+    running.catch(this.failed);
   }
 
   reject(error: StoreError): void {
@@ -184,20 +184,19 @@ export class KeyGroup implements Work {
     return true;
   }
 
-  private read(): void {
+  private read(): Promise<void> {
     const { service, buckets } = this.queue.deps;
     const { bucket, key, isReadOnly } = this.target;
     // A stale read would miss a change of a watched key.
     const r = this.watch?.watched !== undefined ? 'quorum' : isReadOnly ? 1 : undefined;
     const readMs = service.api.nowMs();
     const isEventual = !buckets.isLinearizable(bucket);
-    service.api.keys
+    return service.api.keys
       .get({ bucket, key, timeoutMs: Math.max(1, this.timeoutMs), r, paged: true })
       .then((found) => {
         if (isEventual && found.siblings.length > 0) throw wrongBucket(bucket, 'it is used over HTTP already');
         return this.replyToReads(found, readMs);
-      })
-      .catch(this.failed);
+      });
   }
 
   private replyToReads(found: GetResult, readMs: number): Promise<void> | void {

@@ -88,11 +88,12 @@ interface Wanted {
 }
 
 /** Lists one page of keys. Errors: `quorum-impossible` if keys may be missing. */
-async function page({ service, buckets, bucket }: KeySpace, { pattern, type, partition, cursor }: Wanted) {
+const page = (space: KeySpace, wanted: Wanted) => space.buckets.read(space.bucket, () => listPage(space, wanted));
+
+async function listPage({ service, buckets, bucket }: KeySpace, { pattern, type, partition, cursor }: Wanted) {
   // The store takes a prefix as text, and one that is not ASCII may end within a UTF-8 character.
   const prefix = isAscii(pattern.prefix) ? pattern.prefix : undefined;
   const timeoutMs = service.options.limits.requestTimeoutMs;
-  await buckets.whenReadable(bucket);
   const isEventual = !buckets.isLinearizable(bucket);
   const request: ListKeysRequest = {
     bucket,

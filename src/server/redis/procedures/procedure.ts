@@ -104,8 +104,8 @@ export class KeyAccess {
   async read(name: string): Promise<SiblingView | undefined> {
     const { buckets, service } = this.deps;
     const { bucket, key } = this.targetOf(name);
-    await buckets.whenReadable(bucket);
-    const { siblings, quorum } = await service.api.keys.get({ bucket, key, timeoutMs: this.leftMs(), paged: true });
+    const get = () => service.api.keys.get({ bucket, key, timeoutMs: this.leftMs(), paged: true });
+    const { siblings, quorum } = await buckets.read(bucket, get);
     this.readIn ??= quorum.epoch;
     if (siblings.length > 0 && !buckets.isLinearizable(bucket))
       throw wrongBucket(bucket, 'it is used over HTTP already');
