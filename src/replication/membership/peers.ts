@@ -46,6 +46,14 @@ export class Peers {
     return [...this.addresses.keys()];
   }
 
+  /**
+   * The connected nodes that this one does not know: newcomers, and members that have joined since its cluster.yaml or
+   * its data folder was written. These may be the only members that are left.
+   */
+  get guests(): readonly NodeId[] {
+    return [...this.connections].filter((id) => !this.addresses.has(id));
+  }
+
   /** `isCurrent`: they are from the metadata group, not from an older record. */
   setMembers(members: readonly KnownNode[], { isCurrent }: { readonly isCurrent: boolean }): void {
     this.members = members;

@@ -13,6 +13,8 @@
  * 3. If all voters are new too, and their files agree, they create the cluster. Each records the folders of the others,
  *    so that the loss of one is noticed even before the cluster state names it. A file with `join` never creates one.
  *
+ * If none of these nodes knows a cluster, they may all have left it. The node then asks those that have connected to it.
+ *
  * Creation needs all voters once; after that a majority serves. Nodes that do not vote may be absent. But if one of
  * them knows a cluster, all its voters have lost their folders, and a second cluster in its place would give new writes
  * the dots of old ones.
@@ -108,8 +110,9 @@ export async function joinCluster(deps: JoinDeps): Promise<JoinedCluster | undef
       return newCluster({ ...config, nodes }, newFolders);
     }
     const queried = host === undefined ? peers.ids.filter((id) => !newFolders.has(id)) : [host];
-    const replies = await Promise.all(queried.map(async (node) => ({ node, reply: await introduce(deps, node, own) })));
+    const replies = await introduceTo(deps, queried, own);
     knowACluster = replies.filter(({ reply }) => (reply?.kind ?? 'new') !== 'new').map(({ node }) => node);
+    if (knowACluster.length === 0) replies.push(...(await repliesOfLaterMembers(deps, own)));
     for (const { node, reply } of replies) {
       if (reply !== undefined) requireAgreement(reply, deps);
       if (reply?.kind !== 'new') continue;
@@ -164,6 +167,16 @@ function newCluster(
     return { id, number, raft: firstRaftId(number), store, host, http, rpc, ...placementOf(node) };
   });
   return { clusterId: members[0]?.store ?? '', recoveries: [], partitions, members, isNew: true };
+}
+
+function introduceTo(deps: JoinDeps, nodes: readonly NodeId[], own: Introduction): Promise<PeerReply[]> {
+  return Promise.all(nodes.map(async (node) => ({ node, reply: await introduce(deps, node, own) })));
+}
+
+/** Guests can readmit a member, or say why not. Only cluster.yaml decides which cluster a node creates or waits for. */
+async function repliesOfLaterMembers(deps: JoinDeps, own: Introduction): Promise<readonly PeerReply[]> {
+  const replies = await introduceTo(deps, deps.peers.guests, own);
+  return replies.filter(({ reply }) => reply?.kind === 'member' || reply?.kind === 'unsure');
 }
 
 /** Undefined if there is no response, or none that this release understands. */

@@ -68,10 +68,10 @@ export class StaleFolderCheck {
    * it could vote twice before its incarnation is rejected. Errors: FatalError (2) if the node has left the cluster.
    */
   async isLatest(): Promise<boolean> {
-    const { clock, peers } = this.deps;
+    const { clock } = this.deps;
     const endMs = clock.monotonicMs() + WAIT_MS;
     const replied = new Set<NodeId>();
-    const silent = (): readonly NodeId[] => peers.ids.filter((id) => !replied.has(id));
+    const silent = (): readonly NodeId[] => this.witnesses.filter((id) => !replied.has(id));
     while (silent().length > 0 && !this.group.isStopped && clock.monotonicMs() < endMs) {
       const queried = silent();
       const replies = await this.query(queried, endMs - clock.monotonicMs());
@@ -89,7 +89,7 @@ export class StaleFolderCheck {
    */
   async stopIfOlder(isDone: () => boolean): Promise<void> {
     while (await this.nextPoll(isDone)) {
-      const replies = await this.query(this.deps.peers.ids, WAIT_MS);
+      const replies = await this.query(this.witnesses, WAIT_MS);
       if (replies.some((known) => this.isLater(known)) && !isDone()) this.group.stop();
     }
   }
@@ -101,15 +101,21 @@ export class StaleFolderCheck {
    */
   async failIfReplaced(): Promise<void> {
     const { group } = this;
-    const { self, clock, peers } = this.deps;
+    const { self, clock } = this.deps;
     let ledMs = clock.monotonicMs();
     while (await this.nextPoll()) {
       if (group.leader !== undefined) ledMs = clock.monotonicMs();
       if (clock.monotonicMs() - ledMs <= SILENCE_MS) continue;
-      const replies = await this.query(peers.ids, WAIT_MS);
+      const replies = await this.query(this.witnesses, WAIT_MS);
       if (replies.some((known) => known !== undefined && known.raft > group.id) && !group.isStopped)
         throw new FatalError(`${self} takes part in the cluster with another data folder than this one`, 2);
     }
+  }
+
+  /** The nodes to ask. An old folder may know none of the present members, which connect as guests. */
+  private get witnesses(): readonly NodeId[] {
+    const { ids, guests } = this.deps.peers;
+    return [...ids, ...guests];
   }
 
   /** Resolves when the next poll is due; false if there is no need for one. */
