@@ -90,8 +90,12 @@ export class Backups implements Workload {
       return;
     }
     simulation.say(machine.id, `backup ${round.id} is complete ${attempt.backup.metadata.gaps.join('; ')}`);
-    if (round.inPlace?.node === machine.index)
-      await this.restoreInPlace(machine, attempt.backup, round.inPlace.afterMs);
+    const { backup } = attempt;
+    // The manual says to take an incomplete backup again: earlier backups of other nodes may not have its pages.
+    const lacksPages = backup.metadata.gaps.some((gap) => gap.includes('is incomplete on this node'));
+    if (lacksPages && [...attempts.values()].some((other) => other !== attempt && other.backup !== undefined))
+      attempts.set(machine, { life: attempt.life, losses: attempt.losses, retryMs: simulation.world.nowMs });
+    if (round.inPlace?.node === machine.index) await this.restoreInPlace(machine, backup, round.inPlace.afterMs);
   }
 
   /** As `quorate restore --data` does. The checkers of all workloads judge what follows. */
