@@ -223,6 +223,16 @@ export const PRODUCT_FAULTS: readonly NamedRun[] = [
     file: '272036216.json.gz',
     failsOn: '067e56b9',
   },
+  {
+    name: 'A node lost its folder after all other nodes of its cluster.yaml had left, and waited for them for ever.',
+    file: '147064.json.gz',
+    failsOn: 'ff98b24c',
+  },
+  {
+    name: 'A Redis read got LOADING, because its bucket began to convert while the read waited.',
+    file: '147126.json.gz',
+    failsOn: 'ff98b24c',
+  },
 ];
 
 /** Schedules that failed although the product kept its promises. They test the checkers and the simulator. */
