@@ -3,7 +3,7 @@
  *
  * 1. It asks for its usual quorum at every node that may reach it. During an outage, the nodes' views rule out those
  *    that hang or would miss it, so that the call waits for no timeout.
- * 2. Only a missed quorum lowers it. Any other response ends the call, except that of a node that is starting.
+ * 2. Only a missed quorum lowers it, and not while some node is merely overloaded.
  * 3. After an unknown outcome, only a write with an `Idempotency-Key` is sent again, with its age. It lowers its quorum
  *    first at the node that may have stored it, and so has its receipt.
  * 4. A read of a linearizable key from one replica is discarded. A write to one needs a majority, whatever its `w`.
@@ -14,13 +14,19 @@ import { ClientError } from '../client-error.ts';
 import { type AttemptResult, abortedError } from '../requests/attempt.ts';
 import type { Deadline } from '../requests/deadline.ts';
 import { documentOf, isNotFound, type NodeResponse } from '../requests/response.ts';
-import { isUnknown, lacksQuorum, problemIn } from '../requests/round.ts';
+import { isUnknown, lacksQuorum, NODE_FAILED, problemIn } from '../requests/round.ts';
 import { combined } from '../requests/transport.ts';
+import type { NodeOrder } from '../routing/node-order.ts';
 import type { NodeView } from './node-views.ts';
 import type { Outage } from './outage.ts';
 import { type AskedQuorum, QuorumNeeds } from './quorum-needs.ts';
 
-export type Send = (call: Call, deadlineMs: number) => Promise<NodeResponse>;
+export interface DegradeDeps {
+  readonly order: Pick<NodeOrder, 'urlsFor'>;
+  readonly outage: Outage;
+  /** Sends a request as it is. */
+  send(call: Call, deadlineMs: number): Promise<NodeResponse>;
+}
 
 /** The timeout of a read at a node that reaches no other. Either its own replica is enough, or it waits in vain. */
 const ALONE_MS = 50;
@@ -31,116 +37,139 @@ interface Survey {
   readonly promising: readonly string[];
   /** The nodes that have missed the quorum, or would. */
   readonly lacking: readonly string[];
-  /** Whether no promising node reaches another node, and only the call itself can show if it needs one. */
-  readonly areAlone: boolean;
 }
 
 export class DegradableCall implements AskedQuorum {
   readonly name: string;
   readonly isLocal: boolean;
   private readonly needs: QuorumNeeds;
-  /** The nodes that have not served the usual quorum. */
-  private readonly failed = new Set<string>();
-  /** The responses that have reported a missed quorum. */
-  private readonly misses: NodeResponse[] = [];
+  /** The latest result of each node that has not served the usual quorum. */
+  private readonly failures = new Map<string, AttemptResult>();
   private views = new Map<string, NodeView>();
   private placement: Promise<readonly string[] | undefined> | undefined;
+  /** Whether the views of the nodes decide which ones are asked. */
+  private isSurveying: boolean;
   private result: AttemptResult | undefined;
 
-  /** `urls`: all known nodes, in the client's order. */
   constructor(
+    private readonly deps: DegradeDeps,
     private call: Call,
-    private readonly urls: readonly string[],
     private readonly deadline: Deadline,
-    private readonly outage: Outage,
-    private readonly send: Send,
+    private readonly attemptMs: number,
   ) {
     const { method, use, query = {} } = call;
     this.name = JSON.stringify([method, use?.bucket, query.r, query.w, query.sloppy]);
     this.isLocal = isLocalQuery(query);
+    this.isSurveying = deps.outage.isOn;
     // A node refuses at once a write that it cannot store, and the kinds of writes differ in what they read first. So
     // only reads and touches, which wait for suspected owners, rely on the errors of other calls.
-    this.needs = method === 'GET' || method === 'PATCH' ? outage.needs : new QuorumNeeds();
+    this.needs = method === 'GET' || method === 'PATCH' ? deps.outage.needs : new QuorumNeeds();
   }
 
   async run(): Promise<AttemptResult> {
-    for (;;) {
-      const survey = this.outage.isOn ? await this.survey() : undefined;
-      const isMissed = survey !== undefined && survey.lacking.length > 0;
-      const degraded = isMissed && survey.promising.length === 0 ? await this.lower(survey.lacking) : undefined;
-      if (degraded !== undefined) return degraded;
-      const urls = survey?.promising.length ? survey.promising : undefined;
-      const isFinal = isMissed && urls === undefined;
-      const timeoutMs = urls && survey?.areAlone && this.call.method === 'GET' ? ALONE_MS : this.call.timeoutMs;
-      const steps = { endsAtMissedQuorum: !isFinal, followsMissedQuorum: urls !== undefined };
-      const latest = await this.attempt({ urls, timeoutMs, ...steps });
-      const result = this.result ?? latest;
-      if (isFinal || !(await this.goesOn(latest, urls)) || this.deadline.isExpired) return result;
+    for (let isFirst = true; ; isFirst = false) {
+      const { promising, lacking } = await this.survey();
+      if (promising.length === 0 && lacking.length > 0) return this.withoutQuorum(lacking);
+      // If the views rule out no node, or all, the client's own failover and hedges serve the call best.
+      const url = isFirst && promising.length === this.views.size ? undefined : promising[0];
+      const latest = await (url === undefined ? this.attempt({ endsAtMissedQuorum: true }) : this.askOnly(url));
+      const isTimeUp = this.deadline.isExpired && !this.deadline.isAborted;
+      if (!(await this.goesOn(latest, url, isFirst)) || isTimeUp) return this.result ?? latest;
     }
   }
 
-  /** Records a failure of these nodes. Returns whether the call may turn to other nodes, or lower its quorum. */
-  private async goesOn(latest: AttemptResult, urls: readonly string[] | undefined): Promise<boolean> {
+  private async askOnly(url: string): Promise<AttemptResult> {
+    const view = this.views.get(url);
+    const isAlone = typeof view === 'object' && view.up.length <= 1;
+    const isQuestion = isAlone && this.call.method === 'GET' && !this.needs.knows(this, view);
+    const timeoutMs = isQuestion ? ALONE_MS : this.call.timeoutMs;
+    return this.attempt({ urls: [url], timeoutMs, endsAtMissedQuorum: true, followsMissedQuorum: true });
+  }
+
+  /** Records a failure, and returns whether the call may go on. `asked`: the node, if only one was asked. */
+  private async goesOn(latest: AttemptResult, asked: string | undefined, isFirst: boolean): Promise<boolean> {
     const problem = problemIn(latest);
     if (problem === undefined) return false;
-    if (latest instanceof ClientError || !lacksQuorum(problem)) {
-      if (urls === undefined || !['unreachable', 'no-answer', 'not-ready'].includes(problem.code)) return false;
-      for (const url of latest instanceof ClientError ? urls : [latest.url]) this.failed.add(url);
-    } else {
-      const { url } = latest;
-      this.outage.missed(isUnknown(latest) ? url : undefined);
-      this.misses.push(latest);
-      this.failed.add(url);
-      const [view, { required }] = [await this.inTime(this.outage.views.at(url)), problem.problem];
+    const { outage } = this.deps;
+    if (isMiss(latest)) {
+      outage.missed(isUnknown(latest) ? latest.url : undefined);
+      this.failures.set(latest.url, latest);
+      const [view, { required }] = [await this.inTime(outage.views.at(latest.url)), problem.problem];
       if (typeof view === 'object' && required !== undefined) await this.needs.learn(this, view, required);
-    }
+    } else if (asked !== undefined && NODE_FAILED.has(problem.code)) this.failures.set(asked, latest);
+    // The error of a node that has died with the write hides that of a later node, which may have missed the quorum.
+    else if (!isFirst || problem.code !== 'no-answer' || !isUnknown(latest)) return false;
+    this.isSurveying = true;
     return !isUnknown(latest) || this.call.hasIdempotencyKey === true;
   }
 
   private async survey(): Promise<Survey> {
-    const urls = this.outage.homeFirst(this.urls);
-    const views = await this.inTime(Promise.all(urls.map((url) => this.outage.views.at(url))));
+    const { outage, order } = this.deps;
+    const urls = this.isSurveying ? [...new Set([...order.urlsFor(this.call.use), ...this.failures.keys()])] : [];
+    const views = await this.inTime(Promise.all(urls.map((url) => outage.views.at(url))));
     this.views = new Map(urls.map((url, i) => [url, views?.[i] ?? 'hidden']));
     const promising: string[] = [];
     const lacking: string[] = [];
-    let areAlone = true;
     for (const [url, view] of this.views) {
-      const wouldMiss = typeof view === 'object' ? await this.needs.isMissed(this, view) : undefined;
-      if (wouldMiss || this.misses.some((miss) => miss.url === url)) lacking.push(url);
-      else if (view !== 'absent' && !this.failed.has(url)) {
-        promising.push(url);
-        areAlone &&= wouldMiss === undefined && typeof view === 'object' && view.up.length <= 1;
-      }
+      const failure = this.failures.get(url);
+      if (failure === undefined ? typeof view === 'object' && (await this.needs.isMissed(this, view)) : isMiss(failure))
+        lacking.push(url);
+      else if (failure === undefined && view !== 'absent') promising.push(url);
     }
-    return { promising, lacking, areAlone };
+    return { promising, lacking };
   }
 
-  /** Undefined if the key is linearizable, and no node has reported the error of its read yet. */
+  private async withoutQuorum(lacking: readonly string[]): Promise<AttemptResult> {
+    const overloaded = [...this.failures]
+      .filter(([, one]) => problemIn(one)?.code === 'overloaded')
+      .map(([url]) => url);
+    const degraded = overloaded.length === 0 ? await this.lower(lacking) : undefined;
+    if (degraded !== undefined) return degraded;
+    const latest = await this.attempt({ urls: overloaded.length > 0 ? overloaded : lacking });
+    return this.result ?? latest;
+  }
+
+  /** Undefined if the key is linearizable, and no node has reported the error of this call yet. */
   private async lower(lacking: readonly string[]): Promise<AttemptResult | undefined> {
     const { method, query, hasIdempotencyKey } = this.call;
-    const { outage } = this;
-    const mayHaveStored = this.misses.filter(isUnknown).map(({ url }) => url);
-    const present = [...lacking, ...this.urls].filter((url) => this.views.get(url) !== 'absent');
-    const home = outage.homeAmong(present);
-    const urls = [...new Set([...outage.homeFirst(mayHaveStored), ...outage.homeFirst(present), ...this.urls])];
+    const misses = [...this.failures.values()].filter(isMiss);
+    const inOrder = await this.orderOfLowered(lacking);
+    const mayHaveStored = inOrder.filter((url) => misses.some((miss) => miss.url === url && isUnknown(miss)));
+    const urls = [...new Set([...mayHaveStored, ...inOrder])];
     // With a small `r`, a write could miss the receipt of an earlier attempt. It reads as many owners as it can reach.
     const lowered = method === 'GET' ? { r: 1 } : hasIdempotencyKey ? { w: 1 } : { r: 1, w: 1 };
     const latest = await this.attempt({ query: { ...query, ...lowered }, urls, use: undefined });
     const result = this.result ?? latest;
-    if (result instanceof ClientError || (result.status >= 400 && !isNotFound(result))) return result;
-    const { headers } = result;
-    if (method === 'GET' && !headers.has('causal-context')) return this.misses.at(-1);
-    if (method !== 'GET' && !/^w=\d+\/1;/.test(headers.get('quorate-quorum') ?? 'w=1/1;')) return result;
-    if (urls[0] === home) outage.servedAt(result.url);
+    if (result instanceof ClientError) return result;
+    if (mayBeLinearizable(method, result)) return misses.at(-1);
+    const isServed = result.status < 400 || isNotFound(result);
+    if (!isServed || !/^[rw]=\d+\/1;/.test(result.headers.get('quorate-quorum') ?? 'r=1/1;')) return result;
+    this.deps.outage.prolong();
     return { ...result, isDegraded: true };
+  }
+
+  /** The same for all calls of a key: the home node first, unless only other nodes reach an owner of the key. */
+  private async orderOfLowered(lacking: readonly string[]): Promise<readonly string[]> {
+    const present = this.deps.outage.homeFirst([...lacking, ...this.presentUrls]);
+    const reaches = [...this.views.values()].filter((view) => typeof view === 'object');
+    const owners = reaches.every(({ areAllOwners }) => areAllOwners) ? undefined : await this.owners();
+    const nearOwner = present.filter((url) => {
+      const view = this.views.get(url);
+      return typeof view === 'object' && owners?.some((id) => view.up.includes(id));
+    });
+    return [...new Set([...nearOwner, ...present, ...this.views.keys()])];
+  }
+
+  private get presentUrls(): readonly string[] {
+    return [...this.views].filter(([, view]) => view !== 'absent').map(([url]) => url);
   }
 
   /** Returns the result of this attempt. That of the whole call stays unknown until an attempt succeeds. */
   private async attempt(changes: Partial<Call>): Promise<AttemptResult> {
     const { call, deadline, result } = this;
     if (deadline.isAborted) throw abortedError(deadline, call.method === 'GET', isUnknown(result));
-    const sentMs = performance.now();
-    const latest = await this.send({ ...call, ...changes }, Math.max(1, Math.ceil(deadline.leftMs))).catch(asResult);
+    const [sentMs, withinMs] = [performance.now(), Math.max(1, Math.min(this.attemptMs, Math.ceil(deadline.leftMs)))];
+    const latest = await this.deps.send({ ...call, ...changes }, withinMs).catch(asResult);
     this.result = result === undefined ? latest : combined(result, latest);
     if (call.isFirstAttempt && isUnknown(latest)) this.call = { ...call, isFirstAttempt: false, firstSentMs: sentMs };
     return latest;
@@ -154,9 +183,12 @@ export class DegradableCall implements AskedQuorum {
   private async fetchOwners(): Promise<readonly string[] | undefined> {
     const { bucket, key } = this.call.use ?? {};
     if (key === undefined) return undefined;
-    const urls = [...this.misses.map(({ url }) => url), ...this.urls.filter((url) => this.views.get(url) !== 'absent')];
+    const urls = [
+      ...new Set([...[...this.failures.values()].filter(isMiss).map(({ url }) => url), ...this.presentUrls]),
+    ];
     const request = { path: '/v1/cluster/ring', query: { bucket, key }, urls, signal: this.call.signal };
-    return documentOf<KeyPlacement>(await this.send({ method: 'GET', ...request }, PLACEMENT_MS), 'owners').owners;
+    const response = await this.deps.send({ method: 'GET', ...request }, PLACEMENT_MS);
+    return documentOf<KeyPlacement>(response, 'owners').owners;
   }
 
   /** Undefined if the call times out or is aborted first. */
@@ -167,6 +199,22 @@ export class DegradableCall implements AskedQuorum {
       new Promise<undefined>((resolve) => this.deadline.onExpiry(() => resolve(undefined))),
     ]);
   }
+}
+
+/** Whether a node has reported that it has missed the quorum. */
+function isMiss(result: AttemptResult): result is NodeResponse {
+  const problem = problemIn(result);
+  return !(result instanceof ClientError) && problem !== undefined && lacksQuorum(problem);
+}
+
+/**
+ * Judges the response to a lowered request. A linearizable bucket has no causal contexts, and refuses a write with
+ * `r=1`. An error such as `wrong-type` does not show the kind of its bucket.
+ */
+function mayBeLinearizable(method: Call['method'], response: NodeResponse): boolean {
+  const { status, headers } = response;
+  if (method !== 'GET') return problemIn(response)?.code === 'bad-parameter';
+  return status === 409 || ((status < 400 || isNotFound(response)) && !headers.has('causal-context'));
 }
 
 function asResult(error: unknown): ClientError {

@@ -1,4 +1,5 @@
 import { levelWord, type QuorumLevel } from '../../core/quorum/quorum-spec.ts';
+import { messageOf } from '../../platform/contracts/errors.ts';
 import { badOption } from '../client-error.ts';
 import type { AnswerFacts, ReadResult } from '../results.ts';
 
@@ -9,7 +10,7 @@ export interface DegradeOptions {
    * Default false.
    */
   readonly degrade?: boolean | undefined;
-  /** Called before the call returns, if it was degraded. What it throws rejects the call, although that was served. */
+  /** Called before the call returns, if it was degraded. What it throws becomes a warning of the process. */
   readonly onDegraded?: ((facts: AnswerFacts) => void) | undefined;
 }
 
@@ -29,6 +30,12 @@ export function checkDegrade(options: DegradeOptions & Levels): void {
     throw badOption(`degrade: expected none beside ${demand}: ${options[demand]}, which it would silently break`);
 }
 
+/** The call has been served, so an error of the program's function must neither fail it nor cause a retry. */
+export function report({ onDegraded }: DegradeOptions, facts: AnswerFacts): void {
+  const warn = (error: unknown) => process.emitWarning(`onDegraded has failed: ${messageOf(error)}`, 'QuorateWarning');
+  void (async () => onDegraded?.(facts))().catch(warn);
+}
+
 /** Runs a call of several requests. If any of them is degraded, so is the result, and the call reports that once. */
 export async function degradedAsOne<Options extends DegradeOptions>(
   options: Options,
@@ -41,6 +48,6 @@ export async function degradedAsOne<Options extends DegradeOptions>(
     // A copy of the result would lack `text()` and `json()`.
     return reports.length === 0 ? result : Object.assign(result, { facts: { ...result.facts, degraded: true } });
   } finally {
-    if (reports[0] !== undefined) options.onDegraded?.(reports[0]);
+    if (reports[0] !== undefined) report(options, reports[0]);
   }
 }

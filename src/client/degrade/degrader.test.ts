@@ -1,4 +1,5 @@
 /** What the option `degrade` sends, to nodes that respond as each test says. */
+import { once } from 'node:events';
 import { afterEach, describe, expect, it } from 'vitest';
 import {
   type CannedAnswer,
@@ -67,6 +68,25 @@ describe('a keyed write', () => {
     expect((await client.put('b', 'k', 'v', DEGRADE)).facts.degraded).toBeUndefined();
     expect(log).toEqual(['0 usual', '1 usual']);
   });
+
+  it('is not degraded either if a node dies with it on the way there', async () => {
+    const { client, log } = await start([REFUSED, 'cut', REFUSED, WRITTEN]);
+    expect((await client.put('b', 'k', 'v', DEGRADE)).facts.degraded).toBeUndefined();
+    expect(log).toEqual(['0 usual', '1 usual', '2 usual', '3 usual']);
+  });
+
+  it('is degraded although a node that died with it has hidden the missed quorum', async () => {
+    const { client, log } = await start(['cut', REFUSED], {});
+    await client.delete('b', 'k', { ...DEGRADE, idempotencyKey: 'once' });
+    expect(log.at(-1)).toBe('1 w=1');
+  });
+
+  it('is served once, whatever `onDegraded` throws', async () => {
+    const { client, log } = await start([UNKNOWN]);
+    const warned = once(process, 'warning');
+    await client.put('b', 'k', 'v', { ...DEGRADE, onDegraded: () => JSON.parse('{') });
+    expect([log, String(await warned)]).toEqual([['0 usual', '0 w=1'], expect.stringContaining('onDegraded')]);
+  });
 });
 
 describe('a write without a key', () => {
@@ -80,6 +100,8 @@ describe('a write without a key', () => {
     const { client, log } = await start([UNKNOWN, WRITTEN], {});
     await expect(client.put('b', 'k', 'v', DEGRADE)).rejects.toMatchObject({ outcome: 'unknown' });
     expect(log).toEqual(['0 usual']);
+    await client.put('b', 'k', 'v', DEGRADE);
+    expect(log).toEqual(['0 usual', '1 usual']);
   });
 });
 

@@ -11,7 +11,10 @@ export interface Reach {
   readonly epoch: number;
   /** The members whose heartbeats it gets, including itself. */
   readonly up: readonly string[];
-  readonly zone: string | undefined;
+  /** The members in its zone. */
+  readonly near: readonly string[];
+  /** Whether every member owns every key. */
+  readonly areAllOwners: boolean;
   readonly hasLocalQuorums: boolean;
 }
 
@@ -78,10 +81,12 @@ async function viewOf({ url, connections, probe }: HttpNode): Promise<NodeView> 
   const response = { ...received, url, isWrite: false };
   try {
     const cluster = documentOf<ClusterView>(response, 'epoch', 'members');
+    const own = cluster.members.find(({ id }) => id === response.headers.get('quorate-node'));
     return {
       epoch: cluster.epoch,
       up: cluster.members.filter(({ seenAs, state }) => seenAs === 'up' && state !== 'waiting').map(({ id }) => id),
-      zone: cluster.members.find(({ id }) => id === response.headers.get('quorate-node'))?.zone,
+      near: cluster.members.filter(({ zone }) => zone === own?.zone).map(({ id }) => id),
+      areAllOwners: cluster.members.length <= cluster.n,
       hasLocalQuorums: hasLocalQuorums(cluster),
     };
   } catch {

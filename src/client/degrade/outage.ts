@@ -19,24 +19,21 @@ export class Outage {
 
   /** A node has missed a quorum. `storedAt`: it may have stored the write all the same. */
   missed(storedAt: string | undefined): void {
-    if (!this.isOn) this.home = storedAt ?? this.home;
+    if (!this.isOn) {
+      this.home = storedAt ?? this.home;
+      this.needs.clear();
+    }
+    this.prolong();
+  }
+
+  prolong(): void {
     this.untilMs = performance.now() + QUIET_MS;
   }
 
-  /** A degraded call has asked the home node first, and this node has served it. */
-  servedAt(url: string): void {
-    this.home = url;
-    this.untilMs = performance.now() + QUIET_MS;
-  }
-
-  /** Moves the home to the first of these nodes, unless it is one of them. */
-  homeAmong(urls: readonly string[]): string | undefined {
-    if (this.home === undefined || !urls.includes(this.home)) this.home = urls[0];
-    return this.home;
-  }
-
+  /** The nodes that respond, in an order that is the same for all calls. The home moves only if it is not among them. */
   homeFirst(urls: readonly string[]): readonly string[] {
-    const { home } = this;
-    return home !== undefined && urls.includes(home) ? [home, ...urls.filter((url) => url !== home)] : urls;
+    const home = urls.find((url) => url === this.home) ?? urls[0];
+    this.home = home;
+    return home === undefined ? [] : [...new Set([home, ...urls.toSorted()])];
   }
 }

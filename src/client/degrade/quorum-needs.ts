@@ -1,10 +1,13 @@
 import type { Reach } from './node-views.ts';
 
-/** What a quorum needs, as far as a node that has missed it has shown. */
+/** The nodes that count for a quorum, from most to fewest: with fallbacks; without; and for `local_quorum`. */
+const SCOPES = ['members', 'owners', 'near owners'] as const;
+type Scope = (typeof SCOPES)[number];
+
+/** What a quorum needs, as far as the nodes that have missed it have shown. */
 interface Need {
   readonly required: number;
-  /** Fallbacks do not count: that node saw enough members, but too few owners. */
-  readonly isStrict: boolean;
+  readonly scope: Scope;
 }
 
 /** The quorum of one call. */
@@ -21,32 +24,48 @@ const NEEDS_MAX = 1024;
 
 /**
  * Predicts which nodes would miss a quorum. The client cannot read the properties of buckets, so it learns each quorum
- * from an error. A prediction errs towards asking the node: any member that is up passes for a fallback.
+ * from its errors. A prediction errs towards asking the node: it takes the widest scope that explains them.
  */
 export class QuorumNeeds {
   private readonly needs = new Map<string, Need>();
 
   /** Records that a node with this reach has had fewer than `required` replies. */
   async learn(quorum: AskedQuorum, reach: Reach, required: number): Promise<void> {
-    const isStrict = reach.up.length >= required && (await lacksOwners(quorum, reach, required));
     const name = nameAt(quorum, reach);
-    if (this.needs.size >= NEEDS_MAX) this.needs.clear();
-    this.needs.set(name, { required, isStrict: isStrict || this.needs.get(name)?.isStrict === true });
+    let scope = this.needs.get(name)?.scope ?? 'members';
+    for (const one of SCOPES.slice(SCOPES.indexOf(scope), mayBeLocal(quorum, reach) ? undefined : -1)) {
+      if (!(await lacks(quorum, reach, { required, scope: one }))) continue;
+      scope = one;
+      break;
+    }
+    if (this.needs.size >= NEEDS_MAX) this.clear();
+    this.needs.set(name, { required, scope });
   }
 
-  /** Whether a node with this reach would miss the quorum. Undefined if no node has missed it yet. */
-  async isMissed(quorum: AskedQuorum, reach: Reach): Promise<boolean | undefined> {
+  knows(quorum: AskedQuorum, reach: Reach): boolean {
+    return this.needs.has(nameAt(quorum, reach));
+  }
+
+  /** Whether a node with this reach is known to miss the quorum. */
+  async isMissed(quorum: AskedQuorum, reach: Reach): Promise<boolean> {
     const need = this.needs.get(nameAt(quorum, reach));
-    if (need === undefined) return undefined;
-    return reach.up.length < need.required || (need.isStrict && lacksOwners(quorum, reach, need.required));
+    return need !== undefined && lacks(quorum, reach, need);
+  }
+
+  clear(): void {
+    this.needs.clear();
   }
 }
 
-async function lacksOwners(quorum: AskedQuorum, { up }: Reach, required: number): Promise<boolean> {
-  const owners = await quorum.owners();
-  return owners !== undefined && owners.filter((id) => up.includes(id)).length < required;
+async function lacks(quorum: AskedQuorum, { up, near }: Reach, { required, scope }: Need): Promise<boolean> {
+  if (scope === 'members' || up.length < required) return up.length < required;
+  const counted = (await quorum.owners())?.filter((id) => scope === 'owners' || near.includes(id)) ?? [];
+  // A scope that is too small even while all nodes are up cannot be that of the quorum.
+  return counted.length >= required && counted.filter((id) => up.includes(id)).length < required;
 }
+
+const mayBeLocal = ({ isLocal }: AskedQuorum, { hasLocalQuorums }: Reach): boolean => isLocal || hasLocalQuorums;
 
 /** The bucket may have other properties in another epoch, and `local_quorum` another size in another zone. */
-const nameAt = ({ name, isLocal }: AskedQuorum, { epoch, zone, hasLocalQuorums }: Reach): string =>
-  JSON.stringify([name, epoch, isLocal || hasLocalQuorums ? zone : '']);
+const nameAt = (quorum: AskedQuorum, reach: Reach): string =>
+  JSON.stringify([quorum.name, reach.epoch, mayBeLocal(quorum, reach) ? reach.near : []]);

@@ -33,7 +33,7 @@ export interface RoundRequest extends NodeRequest {
   readonly isFirstAttempt?: boolean | undefined;
   /** A node's report of a missed quorum ends the call: the caller chooses the next node. */
   readonly endsAtMissedQuorum?: boolean | undefined;
-  /** Another node has missed a quorum, so the caller does not wait for nodes that hang, are down or are starting. */
+  /** Another node has missed a quorum, so this is the only round, and it does not wait for nodes that hang. */
   readonly followsMissedQuorum?: boolean | undefined;
 }
 
@@ -99,8 +99,8 @@ export class Round {
   private error: AttemptResult | undefined;
   /** The error is the result, unless a running attempt succeeds. */
   private isFinal = false;
-  /** The errors with which nodes have responded, although another node might serve the request. */
-  private readonly rejections: ClientError[] = [];
+  /** Whether a node has missed the quorum, in this round or before it. */
+  private isQuorumMissed: boolean;
   private pauseMs: number | undefined = PAUSE_MS;
 
   constructor(
@@ -110,6 +110,7 @@ export class Round {
     private readonly resolve: (result: RoundResult) => void,
   ) {
     const { use, urls = nodes.order.urlsFor(use) } = request;
+    this.isQuorumMissed = request.followsMissedQuorum === true;
     this.hedging = use && urls.length > 1 ? nodes.hedging : undefined;
     this.peers = use && this.hedging?.isWarm ? this.hedging.fastestFirst(nodes.order.peersAmong(urls, use)) : [];
     this.urls = [...this.peers, ...urls.filter((url) => !this.peers.includes(url))];
@@ -123,19 +124,14 @@ export class Round {
     else if (isStuck && this.isQuorumMissed) this.cancelHanging();
     if (this.running.size > 0) return;
     invariant(this.error !== undefined, 'there is a node to ask');
-    const isOverloaded = this.rejections.some(({ code }) => code === 'overloaded');
-    const isLast = this.isFinal || this.deadline.isExpired || (this.request.followsMissedQuorum && !isOverloaded);
+    const isLast = this.isFinal || this.deadline.isExpired || this.request.followsMissedQuorum;
     this.finish(this.error, isLast ? undefined : this.pauseMs);
-  }
-
-  private get isQuorumMissed(): boolean {
-    return this.request.followsMissedQuorum === true || this.rejections.some(lacksQuorum);
   }
 
   /** Each attempt then ends with its own error, which says whether its node may have the write. */
   private cancelHanging(): void {
     for (const { attempt } of this.running) {
-      if (this.rejections.some(lacksQuorum)) this.pauseMs = undefined;
+      this.pauseMs = undefined;
       attempt.cancel();
     }
   }
@@ -255,7 +251,7 @@ export class Round {
 
   private nodeFailed(running: Running, result: AttemptResult, problem: ClientError): void {
     this.nodes.order.failed(running.attempt.node.url);
-    if (result !== problem) this.rejections.push(problem);
+    if (lacksQuorum(problem)) this.isQuorumMissed = true;
     if (problem.code === 'overloaded') this.pauseMs = overloadPauseMs(this.pauseMs, problem.problem.retryAfterS);
     if (isTimeout(problem)) this.pauseMs = undefined;
     // Keeps the most informative error: an unknown outcome, then a final error, then any response, then `unreachable`.

@@ -5,11 +5,15 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import type { ClientOptions } from '../../../src/client/call-options.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
+import { valuesOf } from '../../../src/client/update-key.ts';
 import { eventually } from '../../support/eventually.ts';
 import { releasedProgram } from '../../support/releases.ts';
 import { type ClusterOptions, RealCluster } from '../support/real-cluster.ts';
 
 const DEGRADE = { degrade: true } as const;
+
+/** Behind proxies, the members' addresses are not those of their HTTP ports, which `ringAware` needs. */
+const UNPROXIED = { isProxied: false, timeouts: { request: '2s' } };
 
 async function started(options: ClusterOptions = {}) {
   const cluster = await RealCluster.create({ isProxied: true, ...options });
@@ -51,7 +55,7 @@ describe('additions of several callers, while nodes freeze and die in the middle
     ],
     ['nodes of the previous release', async () => ({ main: await releasedProgram() }), {}],
   ])('%s', async (_name, optionsOf, clientOptions) => {
-    const { cluster, urls, client } = await started(await optionsOf());
+    const { cluster, urls, client } = await started({ ...UNPROXIED, ...(await optionsOf()) });
     const [survivor = '', ...others] = cluster.ids.toReversed();
     const acknowledged: string[] = [];
     const unknown: string[] = [];
@@ -112,7 +116,7 @@ describe('additions of several callers, while nodes freeze and die in the middle
 });
 
 it('every kind of call is degraded beside two frozen nodes, and only the first ones wait for a timeout', async () => {
-  const { cluster, client } = await started();
+  const { cluster, urls, client } = await started();
   await client.bucket('stock').configure({ conflict: 'linearizable' });
   await client.bucket('loose').configure({ r: 1 });
   await client.put('stock', 'tea', '1', { w: 3 });
@@ -149,6 +153,8 @@ it('every kind of call is degraded beside two frozen nodes, and only the first o
     expect(client.get('stock', 'tea', options)).rejects.toMatchObject(impossible),
     expect(client.get('stock', 'missing', options)).rejects.toMatchObject(impossible),
     expect(client.put('stock', 'tea', '2', options)).rejects.toMatchObject(impossible),
+    expect(new QuorateClient(urls).delete('stock', 'tea', options)).rejects.toMatchObject(impossible),
+    expect(client.counter('stock', 'tea').get(options)).rejects.toMatchObject(impossible),
     expect(client.put('carts', 'checkout', 'v')).rejects.toMatchObject(impossible),
   ]);
   expect(reports).toBe(18);
@@ -195,6 +201,29 @@ it('of five nodes with two frozen, only keys of a strict bucket with both as own
   expect(timeouts.reduce((sum, count) => sum + count)).toBe(1);
 });
 
+it('a program reads its own writes while five nodes are all cut off, whichever of them own a key', async () => {
+  const { cluster, client } = await started({ nodes: 5 });
+  for (const id of cluster.ids) cluster.network.refuse([id], cluster.ids.slice(cluster.ids.indexOf(id) + 1));
+  for (const id of cluster.ids) await untilSees(cluster, id, [id]);
+  const keys = Array.from({ length: 20 }, (_, i) => `k${i}`);
+  for (const key of keys) {
+    expect((await client.get('carts', key, DEGRADE)).kind).toBe('missing');
+    await client.put('carts', key, key, DEGRADE);
+  }
+  for (const key of keys) expect((await client.get('carts', key, DEGRADE)).kind).toBe('value');
+});
+
+it('reads with `local_quorum` wait for one timeout only, if an owner in their zone is frozen', async () => {
+  const { cluster, urls, client } = await started({ ...UNPROXIED, nodes: 6, n: 6 });
+  await client.put('carts', 'k', 'v', { w: 'all' });
+  cluster.freeze('n4');
+  await untilSees(cluster, 'n1', ['n1', 'n2', 'n3', 'n5', 'n6']);
+  const local = new QuorateClient(urls.slice(0, 1));
+  for (let i = 0; i < 3; i++)
+    expect((await local.get('carts', 'k', { ...DEGRADE, r: 'local_quorum' })).facts.degraded).toBe(true);
+  expect(await timeoutsAt(cluster.url('n1'))).toBe(1);
+});
+
 it('a program with a token degrades over TLS', async () => {
   const cluster = await RealCluster.create({ timeouts: { request: '2s' } });
   onTestFinished(() => cluster.remove());
@@ -210,5 +239,7 @@ it('a program with a token degrades over TLS', async () => {
   for (const id of ['n1', 'n2']) cluster.freeze(id);
   expect((await client.put('carts', 'k', 'b', DEGRADE)).facts.degraded).toBe(true);
   const read = await client.get('carts', 'k', DEGRADE);
-  expect([read.kind === 'value' && read.text(), read.facts.degraded]).toEqual(['b', true]);
+  // After an unknown outcome, a put without a majority replaces nothing.
+  const values = valuesOf(read).map((value) => value.text());
+  expect([values.filter((value) => value !== 'a'), read.facts.degraded]).toEqual([['b'], true]);
 });
