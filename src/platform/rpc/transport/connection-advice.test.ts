@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
+import { createServer as createHttpsServer } from 'node:https';
 import { expect, it, onTestFinished } from 'vitest';
 import { memoryLogger } from '../../../../test/support/rpc-ports.ts';
 import {
@@ -11,7 +12,10 @@ import {
   tcpTransport,
 } from '../../../../test/support/tcp-cluster.ts';
 import { nodeId } from '../../../core/ids.ts';
+import { certificateAuthority } from '../../system/certificate-authority.ts';
 import { clusterSecret, newSecret } from '../../system/cluster-secret.ts';
+import { ownCertificate } from '../../system/node-certificate.ts';
+import { systemClock } from '../../system/system-clock.ts';
 import type { TcpTransport } from './tcp-transport.ts';
 
 async function start(node: string, options: Partial<TcpNodeOptions> = {}): Promise<TcpTransport> {
@@ -52,15 +56,27 @@ it.each([
   await diagnosisOfB(a).toEqual(found(true, cause));
 });
 
-it('names a port for clients, of a peer and under `join`', async () => {
-  const [a, port] = [await start('a'), await freePort()];
-  const server = createServer().listen(port, HOST);
+async function httpsServer() {
+  const authority = certificateAuthority(secured().secret.authoritySeeds[0]);
+  return createHttpsServer(await ownCertificate(() => authority, 'b', [HOST], systemClock)());
+}
+
+it.each([
+  ['without TLS, to a node without a secret', async () => createServer(), {}],
+  ['without TLS, to a node with a secret', async () => createServer(), secured()],
+  ['with TLS', httpsServer, secured()],
+])('names a port for clients, of a peer and under `join`: %s', async (_, create, options) => {
+  const logger = memoryLogger();
+  const [a, port] = [await start('a', { ...options, logger }), await freePort()];
+  const server = (await create()).listen(port, HOST);
   onTestFinished(() => void server.close());
   await once(server, 'listening');
-  a.setPeers(peersAt({ b: port }));
-  await diagnosisOfB(a).toEqual(found(true, 'the `rpc` port'));
+  const advice = 'this may be a port for clients). Check that this is the `rpc` port';
   await a.identify({ host: HOST, port });
-  expect(a.diagnose({ host: HOST, port })).toEqual(found(true, 'the `rpc` port'));
+  expect(a.diagnose({ host: HOST, port })).toEqual(found(true, advice));
+  expect(logger.lines.at(-1)?.fields.reason).toContain('a port for clients');
+  a.setPeers(peersAt({ b: port }));
+  await diagnosisOfB(a).toEqual(found(true, advice));
 });
 
 it('names the loopback address to which its own name resolves, until another host reaches it', async () => {

@@ -4,8 +4,6 @@ import type { NodeId } from '../../../core/ids.ts';
 import type { Diagnosis, PeerAddress } from '../../contracts/ports.ts';
 import { NO_SECRET_THERE } from './peer-encryption.ts';
 
-export const NOT_A_HANDSHAKE = 'the answer is not a handshake';
-
 /** Why a connection has ended. */
 export interface Loss {
   readonly reason: string;
@@ -31,7 +29,6 @@ export function diagnoseDial(peer: NodeId, { address, reason, code }: FailedDial
 }
 
 export function diagnoseRejection(address: PeerAddress, reason: string): Diagnosis {
-  // A port for clients rejects a key too.
   const secret = reason.includes('secret') ? 'both nodes have the same secret, and that ' : '';
   const check = `Check that ${secret}this is the \`rpc\` port of the right node`;
   return {

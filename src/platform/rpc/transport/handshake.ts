@@ -63,6 +63,8 @@ function rangeOf({ least, latest }: ProtocolVersions): string {
 
 /** Names and reasons are short: a node that announces a longer frame does not speak this protocol. */
 export const HANDSHAKE_BYTES_MAX = 1024;
+
+export const NOT_A_HANDSHAKE = 'the answer is not a handshake between nodes: this may be a port for clients';
 export const RUN_ID_BYTES = 16;
 
 const MAGIC = 0x54_52_51_ab;

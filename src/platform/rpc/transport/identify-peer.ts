@@ -1,8 +1,14 @@
 import type { NodeId } from '../../../core/ids.ts';
 import type { Clock, PeerAddress } from '../../contracts/ports.ts';
-import { NOT_A_HANDSHAKE } from './connection-advice.ts';
 import { encodeFrame, FrameReader } from './frame.ts';
-import { checkReply, encodeHello, HANDSHAKE_BYTES_MAX, type Identity, type RemoteIdentity } from './handshake.ts';
+import {
+  checkReply,
+  encodeHello,
+  HANDSHAKE_BYTES_MAX,
+  type Identity,
+  NOT_A_HANDSHAKE,
+  type RemoteIdentity,
+} from './handshake.ts';
 import { connectToPeer, type DialKey, dialKeysOf, type Encryption } from './peer-encryption.ts';
 
 export interface Dialer extends Encryption {

@@ -19,7 +19,7 @@ import type { TransportContext } from './outbound.ts';
 import {
   acceptEncrypted,
   beginsEncrypted,
-  isAuthError,
+  isTlsError,
   NO_SECRET_HERE,
   OTHER_SECRET_HERE,
   SNIFF_BYTES,
@@ -128,7 +128,7 @@ export class Inbound {
   }
 
   private failed(connection: PeerConnection, error: NodeJS.ErrnoException): void {
-    if (connection.hello === undefined && isAuthError(error)) return this.drop(connection, OTHER_SECRET_HERE);
+    if (connection.hello === undefined && isTlsError(error)) return this.drop(connection, OTHER_SECRET_HERE);
     const peer = connection.hello?.from;
     this.context.logger.debug({ peer, reason: error.message }, 'receiving failed');
     if (peer !== undefined && this.connections.get(peer) === connection && UNREACHABLE.has(error.code))

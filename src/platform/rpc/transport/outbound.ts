@@ -12,7 +12,7 @@ import type {
   TransportReceiver,
 } from '../../contracts/ports.ts';
 import type { RpcLimits } from '../limits.ts';
-import { type FailedDial, type Loss, NOT_A_HANDSHAKE } from './connection-advice.ts';
+import type { FailedDial, Loss } from './connection-advice.ts';
 import { encodeFrame, FrameReader } from './frame.ts';
 import {
   type AcceptedHello,
@@ -20,6 +20,7 @@ import {
   encodeHello,
   HANDSHAKE_BYTES_MAX,
   type Identity,
+  NOT_A_HANDSHAKE,
   type RemoteIdentity,
 } from './handshake.ts';
 import { localPath } from './local-socket.ts';

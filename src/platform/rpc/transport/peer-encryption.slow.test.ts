@@ -208,7 +208,7 @@ describe('connections between nodes', () => {
     const a = await start('a', 'x');
     a.transport.setPeers(peersAt({ b: port }));
     await until(() => a.warnings().length > 0);
-    expect(a.warnings()).toEqual(['the remote node has no secret, or has just stopped']);
+    expect(a.warnings()).toEqual([expect.stringContaining('a port for clients')]);
     server.close();
   });
 

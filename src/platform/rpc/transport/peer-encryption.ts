@@ -4,6 +4,7 @@ import { connect, type Socket } from 'node:net';
 import { connect as connectEncrypted, createSecureContext, type SecureContext, TLSSocket } from 'node:tls';
 import type { PeerAddress, PeerKey } from '../../contracts/ports.ts';
 import { KEEP_ALIVE_MS } from '../limits.ts';
+import { NOT_A_HANDSHAKE } from './handshake.ts';
 
 export interface Encryption {
   /** The keys that others may prove. Empty: no encryption. */
@@ -47,11 +48,11 @@ export function connectToPeer(
     secureContext: secureContext(),
     pskCallback: () => ({ psk: dialKey.key, identity: dialKey.identity }),
     // Called only for a server that presents a certificate instead of proving the key.
-    checkServerIdentity: () => new Error(OTHER_SECRET_THERE),
+    checkServerIdentity: () => new Error(NOT_A_HANDSHAKE),
   });
   let isHandshaking = false;
   const onEnd = (error?: NodeJS.ErrnoException): void => {
-    if (isHandshaking) rejected(error?.code?.includes('ALERT') === true ? OTHER_SECRET_THERE : NO_SECRET_THERE);
+    if (isHandshaking) rejected(whyRejected(socket, error));
   };
   socket.once('connect', () => {
     isHandshaking = true;
@@ -66,8 +67,18 @@ export function connectToPeer(
 }
 
 /**
+ * A node with another secret sends an alert, and one without a secret closes the connection. No node presents a
+ * certificate to its peers, or responds with bytes that are not TLS, but its port for clients does.
+ */
+function whyRejected({ authorizationError }: TLSSocket, error: NodeJS.ErrnoException | undefined): string {
+  if (error?.code?.includes('ALERT') === true) return OTHER_SECRET_THERE;
+  const isOtherProtocol = Boolean(authorizationError) || (error !== undefined && isTlsError(error));
+  return isOtherProtocol ? NOT_A_HANDSHAKE : NO_SECRET_THERE;
+}
+
+/**
  * Takes over an accepted connection that has begun with `first`. Nothing can be read from the returned socket before
- * the dialer has proved one of the keys. If it does not, the socket fails with an error for which {@link isAuthError}
+ * the dialer has proved one of the keys. If it does not, the socket fails with an error for which {@link isTlsError}
  * holds.
  */
 export function acceptEncrypted(socket: Socket, first: Buffer, keys: readonly PeerKey[]): Socket {
@@ -82,7 +93,7 @@ export function acceptEncrypted(socket: Socket, first: Buffer, keys: readonly Pe
   return new TLSSocket(socket, options);
 }
 
-export function isAuthError({ code }: NodeJS.ErrnoException): boolean {
+export function isTlsError({ code }: NodeJS.ErrnoException): boolean {
   return code?.startsWith('ERR_SSL') === true;
 }
 
