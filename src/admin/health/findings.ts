@@ -22,7 +22,8 @@ export class Findings {
     members: readonly SeenMember[],
     reports: readonly ReportingNode[],
   ) {
-    this.unheard = reports.find(({ id }) => id === self)?.report.unheard ?? [];
+    const report = reports.find(({ id }) => id === self)?.report;
+    this.unheard = report?.isSettled ? report.unheard : [];
     const nodes = members.flatMap((one) => reports.find(({ id }) => id === one.member.id) ?? []);
     const found = diagnose(nodes).filter((finding) => !hasWorseDisk(finding, members));
     // A node that receives nothing gets no reports, so `diagnose` cannot find that fault. It shows in that all peers

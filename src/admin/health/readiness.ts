@@ -2,14 +2,15 @@
 
 import type { ClusterState, Member } from '../../core/cluster/cluster-state.ts';
 import { byEntry } from '../../core/cluster/processes.ts';
-import { type NodeId, partition } from '../../core/ids.ts';
+import { partition } from '../../core/ids.ts';
 import { StoreError } from '../../platform/contracts/errors.ts';
 import { requireView } from '../../replication/coordinator/coordinator-deps.ts';
 import type { MembershipView } from '../../replication/membership/membership-view.ts';
 import { CATCHING_UP, NO_INCARNATION } from '../../replication/membership/serving-state.ts';
 import type { CatchUpView, DrainView, HintsView } from '../api.ts';
-import { byNumber, defaultLevels, hasQuorum, named, type Reachability } from '../seen-members.ts';
+import { hasQuorum } from '../seen-members.ts';
 import { type HealthContext, problemTexts } from './problems.ts';
+import { type BrokenLink, costsOfStop } from './stop-costs.ts';
 
 const DRAINING = 'the node is draining';
 const CUT_OFF = 'this node is cut off from a majority of the nodes';
@@ -146,7 +147,8 @@ export class Readiness {
     const { self } = node;
     const { state } = requireView(node);
     const isLeader = membership.leader === self && state.metadata.voters.length > 1;
-    const { waitsFor, withoutQuorum } = costsOfStop(self, this.drainingProcesses(state), state, members);
+    const stop = { self, stopping: this.drainingProcesses(state), state };
+    const { waitsFor, withoutQuorum } = costsOfStop(stop, members, this.brokenLinks(state));
     const hints = targets.map(({ target, count }) => {
       const why = members.statusOf(target) === 'down' ? ', which is down' : '';
       return `${target}${why}, to accept ${count} ${count === 1 ? 'hint' : 'hints'}`;
@@ -159,6 +161,16 @@ export class Readiness {
     };
   }
 
+  /** The links between other serving members that lose all messages, by the reports in their heartbeats. */
+  private brokenLinks(state: ClusterState): readonly BrokenLink[] {
+    const { node, membership, members } = this.context;
+    const serving = state.members.filter(({ id }) => id !== node.self && members.mayCoordinate(id));
+    const unheard = new Map(membership.vitals.reports().map(({ id, report }) => [id, report.unheard]));
+    return serving.flatMap((to) =>
+      serving.filter(({ id }) => unheard.get(to.id)?.includes(id)).map((from) => ({ from, to })),
+    );
+  }
+
   /** This node, and the other processes of its entry that are draining too. They stop together. */
   private drainingProcesses(state: ClusterState): readonly Member[] {
     const { node, members } = this.context;
@@ -168,64 +180,4 @@ export class Readiness {
       return member.id === node.self || (isUp && hasIncarnation && !condition.isCatchingUp && !condition.mayCoordinate);
     });
   }
-}
-
-interface StopCosts {
-  /** Unreachable members that could keep a quorum, with what depends on them, as text. */
-  readonly waitsFor: readonly string[];
-  /**
-   * Partitions with too few owners to keep the cluster's own levels without this node, whichever nodes are back. Of the
-   * processes that stop together, only one counts a partition.
-   */
-  readonly withoutQuorum: number;
-}
-
-/** The quorums that would be lost without the `stopping` nodes, so that an operator can wait for others first. */
-function costsOfStop(self: NodeId, stopping: readonly Member[], state: ClusterState, reach: Reachability): StopCosts {
-  const isSelf = ({ id }: Member): boolean => id === self;
-  const stops = (member: Member): boolean => stopping.includes(member);
-  const now: Reachability = {
-    zone: reach.zone,
-    isUnavailable: (member) => stops(member) || reach.isUnavailable(member),
-  };
-  const atBest: Reachability = { zone: reach.zone, isUnavailable: stops };
-
-  const levels = [...defaultLevels(state)];
-  const sides = ownedSides(state, isSelf);
-  const lost = sides
-    .map((each) =>
-      each.filter((owners) => levels.some((one) => hasQuorum(one, owners, atBest) && !hasQuorum(one, owners, now))),
-    )
-    .filter((each) => each.length > 0);
-  const voters = state.members.filter(({ raft }) => state.metadata.voters.includes(raft));
-  const isLeaderless = hasMajority(voters, atBest) && !hasMajority(voters, now);
-
-  const lacksQuorum = (owners: readonly Member[]): boolean =>
-    [state.settings.r, state.settings.w].some((level) => !hasQuorum(level, owners, atBest));
-  const waitFor = (those: readonly Member[], what: string): string => {
-    const ids = those.filter((member) => !stops(member) && reach.isUnavailable(member)).map(({ id }) => id);
-    return `${[...new Set(ids)].join(' and ')} to be back: without ${self}, ${what} until then`;
-  };
-  return {
-    waitsFor: [
-      ...(lost.length === 0 ? [] : [waitFor(lost.flat(2), `${lost.length} partitions have no quorum`)]),
-      ...(isLeaderless ? [waitFor(voters, 'the metadata group has no majority')] : []),
-    ],
-    withoutQuorum: sides.filter((each) => each.some(lacksQuorum) && each.flat().find(stops)?.id === self).length,
-  };
-}
-
-/** For each partition of the node, the owners on its sides of an ownership change: each side needs a quorum. */
-function ownedSides(
-  { ownership, members }: ClusterState,
-  isSelf: (member: Member) => boolean,
-): readonly (readonly (readonly Member[])[])[] {
-  const known = new Map(members.map(byNumber));
-  return ownership.map(({ owners, change }) =>
-    [owners, change?.others ?? []].map((side) => named(side, known)).filter((side) => side.some(isSelf)),
-  );
-}
-
-function hasMajority(voters: readonly Member[], { isUnavailable }: Reachability): boolean {
-  return voters.filter((voter) => !isUnavailable(voter)).length > voters.length / 2;
 }

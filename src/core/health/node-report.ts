@@ -23,7 +23,7 @@ const CAUSES = ['paused', 'busy', 'slow-disk'] as const;
 export interface NodeReport extends Symptoms {
   /** False shortly after its start or a long pause, when silence in either direction proves nothing. */
   readonly isSettled: boolean;
-  /** The members from which no heartbeat has arrived for some seconds. */
+  /** The members from which no heartbeat has arrived for some seconds, or since its start. */
   readonly unheard: readonly NodeId[];
 }
 

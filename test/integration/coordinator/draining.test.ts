@@ -86,6 +86,81 @@ describe('a node that partitions need for their quorum', () => {
   });
 });
 
+describe('a node whose neighbours do not reach each other', () => {
+  /** Longer than a node needs to report a silent peer. */
+  const REPORTED_MS = 4000;
+  const losesFrom = (sender: string, receiver: string) => (from: string, to: string) =>
+    from === sender && to === receiver;
+
+  /** What the nodes wait for, once they have drained together for a while. */
+  async function waitsOf(nodes: InProcessCluster, ...ids: readonly string[]): Promise<readonly string[]> {
+    for (const id of ids) nodes.node(id).api.drain(true);
+    await nodes.pass(QUICK_MS);
+    return ids.flatMap((id) =>
+      nodes
+        .node(id)
+        .api.draining()
+        .waitsFor.filter((reason) => !reason.includes('to lead')),
+    );
+  }
+
+  it('waits until they do, even if one of them has only just started', async () => {
+    const three = new InProcessCluster();
+    await three.start();
+    await three.stop('n1');
+    await three.until(() => ['n2', 'n3'].includes(three.node('n2').membership.leader ?? ''), 'another leader');
+    if (three.node('n2').membership.leader === 'n3') three.node('n3').membership.transferLeadership();
+    await three.until(() => three.node('n2').membership.leader === 'n2', 'n2 to lead');
+    three.loses = losesFrom('n3', 'n1');
+    await three.launch('n1');
+    await three.until(() => three.node('n1').membership.servingState.mayCoordinate, 'n1 to serve', 2000);
+    expect(await waitsOf(three, 'n2')).toEqual([
+      'n3 to reach n1: without n2, 8 partitions have no quorum on some nodes until then',
+    ]);
+    three.loses = () => false;
+    await three.until(() => three.node('n2').api.drain(true).waitsFor.length === 0, 'n3 to reach n1');
+  });
+
+  it('waits for a link that only the metadata group needs', async () => {
+    const three = new InProcessCluster({ n: 1 });
+    await three.start();
+    three.loses = losesFrom('n3', 'n1');
+    await three.pass(REPORTED_MS);
+    expect(await waitsOf(three, 'n2')).toEqual([
+      'n3 to reach n1: without n2, the metadata group has no majority on some nodes until then',
+    ]);
+  });
+
+  it('waits for a link that the quorums need only without all processes of its machine', async () => {
+    const five = new InProcessCluster({ nodes: 5, n: 5 });
+    const ids = ['a', 'a.2', 'b', 'c', 'd'].map(nodeId);
+    const nodes = five.config.nodes.map((node, i) => ({ ...node, id: ids[i] ?? node.id }));
+    for (const id of ids) five.configs.set(id, { ...five.config, nodes });
+    await five.start(ids);
+    five.loses = losesFrom('b', 'c');
+    await five.pass(REPORTED_MS);
+    expect(await waitsOf(five, 'a')).toEqual([]);
+    expect(await waitsOf(five, 'a', 'a.2')).toEqual(
+      ['a', 'a.2'].map((id) => `b to reach c: without ${id}, 8 partitions have no quorum on some nodes until then`),
+    );
+  });
+
+  it('does not wait for the links of a dead node that no quorum needs', async () => {
+    const five = new InProcessCluster({ nodes: 5, n: 5 });
+    await five.start();
+    await five.crash('n5');
+    await five.pass(REPORTED_MS);
+    expect(await waitsOf(five, 'n1')).toEqual([]);
+  });
+
+  it('does not wait for links to itself, or between nodes that drain too', async () => {
+    cluster.loses = losesFrom('n1', 'n2');
+    await cluster.pass(REPORTED_MS);
+    expect(await waitsOf(cluster, 'n1')).toEqual([]);
+    expect(String(await waitsOf(cluster, ...cluster.ids))).not.toContain('to reach');
+  });
+});
+
 describe('the processes of a machine that holds two replicas', () => {
   it('drain together without waiting for each other, and count each partition once', async () => {
     const two = new InProcessCluster({ nodes: 3, n: 3, partitions: 8 });

@@ -109,7 +109,7 @@ export class Vitals {
     const isSettled = nowMs - Math.max(this.startedMs, detector.resumedMs) >= SETTLE_MS;
     const isUnheard = ({ id, state }: Member): boolean =>
       id !== self && state !== 'down' && !this.isHeard(id, nowMs, UNHEARD_MS);
-    const unheard = isSettled ? members().filter(isUnheard) : [];
+    const unheard = members().filter(isUnheard);
     return { ...this.symptoms, isSettled, unheard: unheard.map(({ id }) => id) };
   }
 
