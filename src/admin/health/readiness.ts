@@ -14,11 +14,16 @@ import { type BrokenLink, costsOfStop } from './stop-costs.ts';
 
 const DRAINING = 'the node is draining';
 const CUT_OFF = 'this node is cut off from a majority of the nodes';
+/** The 30 s for which the DNS of Kubernetes caches an address, and the time until the next attempt to connect. */
+const REACHED_WITHIN_MS = 40_000;
 
 export class Readiness {
   private hasBeenReady = false;
+  private readonly startedMs: number;
 
-  constructor(private readonly context: HealthContext) {}
+  constructor(private readonly context: HealthContext) {
+    this.startedMs = context.node.clock.monotonicMs();
+  }
 
   notReady(): string | undefined {
     if (this.context.membership.isDraining) return DRAINING;
@@ -74,7 +79,21 @@ export class Readiness {
       );
       if (blind !== undefined) return `${blind.id} coordinates writes, and has not seen the default quorums yet`;
     }
-    return undefined;
+    const awaited = this.awaitedPeer();
+    return awaited && `${awaited.id} runs, but has not reached this node yet`;
+  }
+
+  /**
+   * A member that has accepted this node's connection, but has sent no heartbeat: it may still dial a former address. A
+   * rollout must not stop the next node yet, which may get no drain, or that of an earlier release. The wait is
+   * limited, because one broken link must not keep a node from serving.
+   */
+  private awaitedPeer(): Member | undefined {
+    const { node, members } = this.context;
+    if (node.clock.monotonicMs() - this.startedMs >= REACHED_WITHIN_MS) return undefined;
+    return members
+      .all()
+      .find(({ member, seen, wasHeard }) => member.state !== 'down' && seen === 'suspect' && !wasHeard)?.member;
   }
 
   /** Whether every partition has its default quorums now, as seen by this node. */

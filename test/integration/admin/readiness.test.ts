@@ -31,6 +31,24 @@ it('nodes are ready without one that is down for good, also when both start anew
   expect(cluster.isRunning('n3')).toBe(false);
 });
 
+it.each([
+  ['until it does', true, 1000],
+  ['but not for ever', false, 40_000],
+])('a restarted node is not ready while a running member does not reach it, %s', async (_, isMended, withinMs) => {
+  const cluster = new InProcessCluster();
+  await cluster.start();
+  await cluster.stop('n1');
+  cluster.loses = (from, to, message) => from === 'n3' && to === 'n1' && isHeartbeat(message);
+  await cluster.launch('n1');
+  await cluster.pass(10_000);
+  const { api } = cluster.node('n1');
+  expect(api.notReady()).toContain('n3 runs, but has not reached this node yet');
+  expect(api.notServing()).toBeUndefined();
+  if (isMended) cluster.loses = () => false;
+  await cluster.pass(withinMs);
+  expect(api.notReady()).toBeUndefined();
+});
+
 it('a node serves after a restart as before it, while two of five are down', async () => {
   const cluster = new InProcessCluster({ nodes: 5, n: 3, partitions: 16 });
   await cluster.start();
