@@ -131,7 +131,7 @@ function copied({ host, http }, target) {
 /** Starts a cluster from the backups, on ports of this machine's loopback that are free, and reads from it what was written before them. */
 async function check(backups, { cluster, members }, expected) {
   const copy = join(backups, 'copy');
-  const all = readdirSync(backups).map((id) => join(backups, id));
+  const all = members.map(({ id }) => join(backups, id)).filter((path) => existsSync(path));
   if (all.length === 0) throw new Error('no node could be backed up');
   say(quorate(['restore', ...all, '--new-cluster', copy, '--without-tokens']));
   const ports = await freePorts(2 * members.length);

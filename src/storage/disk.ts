@@ -73,10 +73,13 @@ export async function syncFolder(folder: string): Promise<void> {
   }
 }
 
-/** The sorted names in a folder, without the `lost+found` of a mount point. Empty if there is no such folder. */
+/** What a mount point has, and what the file managers of macOS and Windows leave in a folder. */
+const SYSTEM_ENTRY = /^(?:lost\+found|\.DS_Store|\._.+|Thumbs\.db|desktop\.ini)$/;
+
+/** The sorted names in a folder, without those that the operating system adds. Empty if there is no such folder. */
 export async function namesIn(folder: string): Promise<readonly string[]> {
   try {
-    return (await readdir(folder)).filter((name) => name !== 'lost+found').sort();
+    return (await readdir(folder)).filter((name) => !SYSTEM_ENTRY.test(name)).sort();
   } catch (error) {
     if (error instanceof Error && 'code' in error && (error.code === 'ENOENT' || error.code === 'ENOTDIR')) return [];
     throw error;

@@ -8,7 +8,7 @@ import { loadHashes } from '../../platform/system/hash.ts';
 import { storedIdentity } from '../../replication/membership/joining/data-folder.ts';
 import type { Checksum32, StateTable } from '../../storage/devices.ts';
 import { namesIn } from '../../storage/disk.ts';
-import { makeStateFolders } from '../../storage/state/state-folders.ts';
+import { makeStateFolders, notEmpty } from '../../storage/state/state-folders.ts';
 import { EXIT } from '../exit-codes.ts';
 import { interruptible, type TrackProgress } from '../interruptible.ts';
 import { readableCount } from '../progress.ts';
@@ -45,8 +45,8 @@ export async function backup(folder: string, options: UrlOptions): Promise<numbe
 /** `restore` would take anything else in a machine's backup for a part of it. Errors: FatalError (2). */
 async function requireOnly(folder: string, own: readonly string[]): Promise<void> {
   const existing = await namesIn(folder).catch(() => []);
-  if (existing.some((name) => !own.includes(join(folder, name))))
-    throw new FatalError(`${folder} is not empty: expected a new folder, or an empty one`, EXIT.usage);
+  const others = existing.filter((name) => !own.includes(join(folder, name)));
+  if (others.length > 0) throw notEmpty(folder, others);
 }
 
 interface Received {

@@ -37,10 +37,10 @@ const blame = (folder: string) => (error: unknown) => Promise.reject(named(nameO
 const rejection = (folder: string, reason: string): FatalError =>
   new FatalError(`${folder} is ${reason}: expected a folder that \`quorate backup\` created`, EXIT.usage);
 
-/** The backup of a machine has a folder for each process. */
+/** The backup of a machine has a folder for each process. Hidden entries, such as `.snapshot`, are not part of it. */
 async function backupsIn(folder: string): Promise<readonly string[]> {
   if (hasState(folder) || (await isUnfinished(folder))) return [folder];
-  const inner = (await namesIn(folder)).map((name) => join(folder, name));
+  const inner = (await namesIn(folder)).filter((name) => !name.startsWith('.')).map((name) => join(folder, name));
   for (const one of inner) if (hasState(one) || (await isUnfinished(one))) return inner;
   return [folder];
 }

@@ -86,8 +86,14 @@ async function requireReplaceable(folders: readonly string[]): Promise<void> {
       );
     const areOwn = await Promise.all(names.map((name) => isOwn(folder, name)));
     if (areOwn.every(Boolean) && ((await isUnfinished(folder)) || (await isListed()))) return;
-    throw new FatalError(`${folder} is not empty: expected a new folder, or an empty one`, 2);
+    throw notEmpty(folder, names);
   });
+}
+
+/** Names an entry, because `ls` does not show hidden ones. */
+export function notEmpty(folder: string, [first, ...others]: readonly string[]): FatalError {
+  const found = others.length === 0 ? first : `${first} and ${others.length} more`;
+  return new FatalError(`${folder} is not empty: expected a new folder, or an empty one, and found ${found}`, 2);
 }
 
 /** Whether this module has made an entry of the folder. The name does not prove that: users have `incomplete/` too. */

@@ -161,6 +161,7 @@ it('restore accepts the backup of a machine', async () => {
   const at = (...names: string[]): string => join(folder, ...names);
   expect((await quorate(['backup', at('backup'), '--url', machines.url('a')])).code).toBe(0);
   expect((await quorate(['backup', at('all', 'c'), '--url', machines.url('c')])).code).toBe(0);
+  for (const hidden of ['.DS_Store', '.snapshot']) writeFileSync(at('all', 'c', hidden), '');
   expect((await quorate(['restore', at('all', 'c'), '--data', `${at('one', 'data')}/`])).code).toBe(0);
   expect(readdirSync(at('one')).sort()).toEqual(['data', 'data.2']);
   expect((await quorate(['restore', at('backup'), at('all', 'c'), '--new-cluster', at('new')])).code).toBe(0);
@@ -174,7 +175,7 @@ it('restore accepts the backup of a machine', async () => {
   });
   expect(await quorate(['backup', at('all'), '--url', machines.url('c')])).toMatchObject({
     code: 2,
-    stderr: expect.stringContaining('is not empty'),
+    stderr: expect.stringMatching(/is not empty: .*, and found c\n/),
   });
 });
 

@@ -93,6 +93,15 @@ describe('a folder that is made from a copy', () => {
     expect(readdirSync(folder).sort()).toEqual(['lost+found', 'state']);
   });
 
+  it('may have the files of a file manager, and any other hidden file is named', async () => {
+    mkdirSync(folder);
+    for (const name of ['.DS_Store', '._state', '.notes']) writeFileSync(join(folder, name), '');
+    await expect(makeStateFolder(folder, atOnce)).rejects.toThrow(/copy is not empty: .*, and found \.notes$/);
+    rmSync(join(folder, '.notes'));
+    await makeStateFolder(folder, atOnce);
+    expect(readdirSync(folder).sort()).toEqual(['.DS_Store', '._state', 'state']);
+  });
+
   it('is not replaced together with an unfinished folder of another attempt', async () => {
     await makeStateFolder(folder, async () => undefined);
     const other = join(parent, 'other');
