@@ -1,4 +1,5 @@
 # A checked backup every night, of the cluster in kubernetes.yaml.
+# `kubectl delete` with this file, or with `-k`, deletes the claim and all backups in it.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

@@ -13,9 +13,10 @@ readiness='{range .items[*]}{.metadata.name},{.metadata.deletionTimestamp},{.sta
 deadline=$(($(date +%s) + patience))
 refusal=
 # Runs in a pod, and prints the id of each member: quorate-1, or quorate-1.2 for its second process.
+# The last line is `end`, because `kubectl exec` can exit with 0 when its stream is cut (kubernetes/kubectl#1726).
 member_pods='quorate status --json | node -e "
   for (const { state, id } of JSON.parse(fs.readFileSync(0)).members)
-    if (state !== \"waiting\" && state !== \"down\") console.log(id)"'
+    if (state !== \"waiting\" && state !== \"down\") console.log(id)" && echo end'
 
 # Exits if a member has no pod or process. Kubernetes does not miss those, so the disruption budget would let another one stop.
 # Fails if no pod can name the members.
@@ -23,6 +24,7 @@ check_members() {
   processes=$(kubectl "$@" get statefulset quorate -o jsonpath="$processes_field") || return 1
   for asked in $(kubectl "$@" get pods -l app=quorate -o name); do
     members=$(kubectl "$@" exec "$asked" -- sh -c "$member_pods" 2> /dev/null) || continue
+    [ "$(echo "$members" | tail -n 1)" = end ] || continue
     missing=$(echo "$members" | awk -F '[-.]' -v replicas="$replicas" -v processes="${processes:-1}" \
       '/^quorate-[0-9.]+$/ && ($2 >= replicas + 0 || $3 > processes + 0)' | xargs)
     [ -n "$missing" ] || return 0

@@ -59,6 +59,9 @@ spec:
   template:
     metadata:
       labels: { app: quorate }
+      annotations:
+        # Otherwise the cluster autoscaler never evicts a pod with an emptyDir.
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: tmp
     spec:
       # The stop (below), then `timeouts.drain`, and some more.
       terminationGracePeriodSeconds: 90
@@ -161,7 +164,7 @@ spec:
             - { name: secret, mountPath: /run/secrets/quorate, readOnly: true }
             - { name: tmp, mountPath: /tmp }
       volumes:
-        # For commands such as `quorate dump --csv`. The node does not use it.
+        # For commands such as `quorate dump --csv`. The node does not use it. In the claim, their files could fill the node's disk.
         - { name: tmp, emptyDir: {} }
         - name: secret
           secret: { secretName: quorate, defaultMode: 0440 }
@@ -171,5 +174,5 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         resources:
-          # Twice those 10 GB, because a compaction copies the state file. The claim of kubernetes-backup.yaml must grow with it.
+          # Twice those 10 GB, because a compaction copies the state file. To raise it, see "Larger volumes" in README.md.
           requests: { storage: 20Gi }

@@ -197,6 +197,10 @@ describe('kubernetes.yaml', () => {
   it('has a folder for the temporary files of commands', () => {
     const { name } = container.volumeMounts.find(({ mountPath }: Manifest) => mountPath === '/tmp');
     expect(pod.volumes).toContainEqual({ name, emptyDir: {} });
+    expect(set.template.metadata.annotations['cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes']).toBe(
+      name,
+    );
+    expect(projectFile('deploy/README.md').text).toMatch(/kubectl drain .*--delete-emptydir-data/);
   });
 
   it('gets its image and number of pods from kustomization.yaml, as does the backup job', () => {

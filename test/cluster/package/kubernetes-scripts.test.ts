@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { freePorts } from '../../../src/testing/free-ports.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
@@ -38,6 +38,12 @@ describe('kubernetes-rollout.sh', () => {
     expect(script('rollout').status).toBe(status);
   });
 
+  it('replaces no pod while the list of members is cut short', () => {
+    setState({ ...three, outdated: ['quorate-1'], isExecCut: true });
+    const options = { env: { ...env, PATIENCE: '2' }, encoding: 'utf8' } as const;
+    expect(spawnSync('sh', ['deploy/kubernetes-rollout.sh'], options)).toMatchObject({ status: 1, stdout: '' });
+  });
+
   it('needs no pod for a node that waits or was replaced', () => {
     setState({ ...three, outdated: ['quorate-1'], members: members('active', 'active', 'active', 'waiting', 'down') });
     expect(script('rollout')).toMatchObject({ status: 0, stdout: 'replacing quorate-1\nall 3 pods are up to date\n' });
@@ -47,6 +53,7 @@ describe('kubernetes-rollout.sh', () => {
 describe('with backups of two nodes', () => {
   const [EARLIER, LATEST] = ['2027-01-01T03-00-00', '2027-01-02T03-00-00'];
   const claim = (...path: string[]) => join(folder, 'claims', ...path);
+  const STOPPED = { replicas: 0, pods: [] };
   const ids = podsUpTo(2);
   const config = join(folder, 'cluster.yaml');
   let cluster: RealCluster;
@@ -67,6 +74,8 @@ describe('with backups of two nodes', () => {
   }
 
   const restoredValue = () => whileRunning(() => quorate('get', 'notes', 'day'));
+  const events = () =>
+    readFileSync(join(folder, 'events'), 'utf8').replaceAll('quorate-helper-', '').trim().split('\n');
   const folders = (pod: string) => readdirSync(claim(`data-${pod}`));
 
   beforeAll(async () => {
@@ -91,7 +100,8 @@ describe('with backups of two nodes', () => {
   beforeEach(() => {
     rmSync(claim(), { recursive: true });
     cpSync(join(folder, 'saved'), claim(), { recursive: true });
-    setState({ replicas: 0, pods: [] });
+    rmSync(join(folder, 'events'), { force: true });
+    setState(STOPPED);
   });
 
   it.each([
@@ -126,15 +136,61 @@ describe('with backups of two nodes', () => {
 
   it('a restore of a named backup also empties the claims of pods that have joined since', async () => {
     mkdirSync(claim('data-quorate-10', 'quorate-10'), { recursive: true });
-    expect(script('restore', '--backup', EARLIER, '--overwrite').status).toBe(0);
+    expect(script('restore', '--backup', `/backups/${EARLIER}`, '--overwrite').status).toBe(0);
     expect([...ids, 'quorate-10'].map(folders)).toEqual([['quorate-0'], ['quorate-1'], []]);
     expect(await restoredValue()).toBe(EARLIER);
+  });
+
+  it('a restore gives the surviving volumes their machines before it binds other claims', () => {
+    mkdirSync(claim('data-quorate-2', 'quorate-2'), { recursive: true });
+    for (const id of ids) rmSync(claim(`data-${id}`), { recursive: true });
+    mkdirSync(claim('data-quorate-0'));
+    setState({ ...STOPPED, unbound: ['data-quorate-0'] });
+    expect(script('restore', '--backup', EARLIER).status).toBe(0);
+    expect(events()).toEqual(['backups', '2', 'wait', '0', '1', 'wait']);
+  });
+
+  it('no node starts in an empty claim after a restore has failed', () => {
+    for (const id of ids) rmSync(claim(`data-${id}`), { recursive: true });
+    writeFileSync(claim('quorate-backups', LATEST, 'quorate-1', 'state', 'state.mdb'), 'cut short');
+    expect(script('restore').stderr).toContain('data-quorate-1 holds no data of quorate-1, which refuses to start');
+    expect(run('quorate', 'start', '--config', config, '--node', 'quorate-1').stderr).toContain('is incomplete');
+    expect(script('restore', '--backup', EARLIER).status).toBe(0);
+  });
+
+  it('a restore refuses a claim without room for both copies', () => {
+    writeFileSync(join(folder, 'df'), '#!/bin/sh\necho heading; echo disk 100 99 1\n', { mode: 0o755 });
+    onTestFinished(() => rmSync(join(folder, 'df')));
+    const { status, stderr } = script('restore', '--overwrite');
+    expect(status).toBe(1);
+    expect(stderr).toMatch(/data-quorate-0 has 1 KiB free, and the restored data needs \d+ KiB .*Larger volumes/);
+    expect(stderr).toContain('data-quorate-1 holds the old data of quorate-1\n');
+    expect(ids.map(folders)).toEqual([['quorate-0'], ['quorate-1']]);
+  });
+
+  it.each([
+    ['restore', '--overwrite', 'backups', 'quorate-backups'],
+    ['recover', 'quorate-1', '1', 'data-quorate-1'],
+  ])('kubernetes-%s.sh %s names a pod that does not start, and shows its events', (name, argument, helper, held) => {
+    const pod = `quorate-helper-${helper}`;
+    setState({ ...STOPPED, stuck: [pod] });
+    const { status, stderr } = script(name, argument);
+    expect(status).toBe(1);
+    expect(stderr).toContain(`${pod}, for the claim ${held}, has not started\nEvents:\n  FailedScheduling of ${pod}`);
+    expect(stderr).not.toMatch(/delete|quorate-helper-0/);
+  });
+
+  it('a recovery that is cut short fails', () => {
+    setState({ ...STOPPED, isExecCut: true });
+    const stderr = expect.stringContaining('has not reported success');
+    expect(script('recover', 'quorate-1', '--yes')).toMatchObject({ status: 1, stderr });
   });
 
   it('a recovery lets a cluster start that has lost the other volume', async () => {
     rmSync(claim('data-quorate-0'), { recursive: true });
     const { status, stderr } = script('recover', 'quorate-1', '--yes');
     expect(status, stderr).toBe(0);
+    expect(events()).toEqual(['1', 'wait', '0', 'wait']);
     expect(await restoredValue()).toBe(LATEST);
   });
 });
