@@ -7,7 +7,7 @@ const check = (options: unknown) => () => checkOptions(options as object, 'write
 describe('options', () => {
   it('that are unknown get only advice that suits the call', () => {
     expect(() => checkOptions({ consistency: 'all' }, 'read')).toThrow(
-      'expected r, pr, dot, timeoutMs, sloppy, signal (',
+      'expected r, pr, dot, degrade, onDegraded, timeoutMs, sloppy, signal (',
     );
     expect(() => checkOptions({ ifNoneMatch: '*' }, 'touch')).toThrow('"ifNoneMatch": expected ttl');
   });
@@ -19,7 +19,7 @@ describe('options', () => {
     [{ timeout: 5 }, 'there is no option "timeout": did you mean "timeoutMs"?'],
     [
       { lease: '1h' },
-      'there is no option "lease": expected w, pw, contentType, meta, ttl, expires, context, idempotencyKey, ifMatch, ifAbsent, writeR, timeoutMs, sloppy, signal',
+      'there is no option "lease": expected w, pw, contentType, meta, ttl, expires, degrade, onDegraded, context, idempotencyKey, ifMatch, ifAbsent, writeR, timeoutMs, sloppy, signal',
     ],
     [{ timeoutMs: '250' }, 'timeoutMs: expected whole milliseconds from 1 to 2000000000, not 250'],
     [null, 'expected an object, not null'],
