@@ -175,7 +175,7 @@ it('restore accepts the backup of a machine', async () => {
   });
   expect(await quorate(['backup', at('all'), '--url', machines.url('c')])).toMatchObject({
     code: 2,
-    stderr: expect.stringMatching(/is not empty: .*, and found c\n/),
+    stderr: expect.stringMatching(/is not empty: .*, and found \.snapshot and 3 more/),
   });
 });
 
