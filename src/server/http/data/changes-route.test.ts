@@ -41,9 +41,18 @@ describe('an EventSource', () => {
   ])('is told to come back by a node that %s, since it never does after an error', async (_, error) => {
     const node = await refusing(error);
     const sent = await node.request('GET', '/v1/changes/b', asBrowser);
-    expect([sent.status, sent.headers['content-type']]).toEqual([200, 'text/event-stream']);
+    expect([sent.status, sent.headers['content-type']]).toEqual([200, 'text/event-stream; charset=utf-8']);
     expect(sent.text).toMatch(new RegExp(`^retry: 1000\\nevent: error\\ndata: {.*"code":"${error.code}".*}\\n\\n$`));
     expect((await node.request('GET', '/v1/changes/b')).status).toBe(error.code === 'overloaded' ? 429 : 503);
+  });
+
+  it.each([
+    ['text/event-stream', 'text/event-stream; charset=utf-8'],
+    ['application/x-ndjson', 'application/x-ndjson'],
+  ])('that accepts %s gets %s', async (accepted, type) => {
+    const http = await start(() => STEP);
+    const sent = await http.request('HEAD', '/v1/changes/b?since=beginning', [`Accept: ${accepted}`]);
+    expect([sent.status, sent.headers['content-type']]).toEqual([200, type]);
   });
 
   it('is told to come back by a node that stops', async () => {

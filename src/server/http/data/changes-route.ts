@@ -18,7 +18,14 @@ import { ClientGone, readJson, rejectBody } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { decodeBucket, FEED_PREFIX } from '../request/request-target.ts';
 import { rejectConditionalRead, rejectConditionalWrite } from '../request/write-condition.ts';
-import { EVENTS_TYPE, feedType, LINES_TYPE, listedEtag, siblingJson } from '../response/representations.ts';
+import {
+  EVENTS_TYPE,
+  feedType,
+  LINES_TYPE,
+  listedEtag,
+  siblingJson,
+  withCharset,
+} from '../response/representations.ts';
 import { errorEvent, problemText, sendEmpty, sendHead } from '../response/response.ts';
 import { CHUNKS_SHARE, ResponseChunk, type ResponseStream, sendStream } from '../response/response-stream.ts';
 
@@ -98,8 +105,9 @@ async function beginFeed(http: HttpContext, ctx: RequestContext, request: FeedQu
   // A drain that has begun meanwhile could not end this feed, because its stream had not started yet.
   if (http.draining) throw new StoreError('not-ready', 'the node is draining', { retryable: true });
   http.recheckPermission(ctx);
-  // The last header makes nginx forward changes immediately. It would buffer up to 4 KiB.
-  const headers = [...http.newHeaders(), 'Content-Type', type, 'Vary', 'Accept', 'X-Accel-Buffering', 'no'];
+  const headers = [...http.newHeaders(), 'Content-Type', withCharset(type), 'Vary', 'Accept'];
+  // This header makes nginx forward changes immediately. It would buffer up to 4 KiB.
+  headers.push('X-Accel-Buffering', 'no');
   if (ctx.method === 'HEAD') return sendEmpty(ctx, 200, headers);
   sendHead(ctx, 200, headers);
   // A feed does not count as a request in flight: it waits for the work of others.

@@ -12,6 +12,12 @@ export const JSON_TYPE = 'application/json';
 export const LINES_TYPE = 'application/x-ndjson';
 export const EVENTS_TYPE = 'text/event-stream';
 
+/**
+ * The `Content-Type` of a response that the node writes itself. Some clients read `text/*` as Latin-1 unless it names
+ * its charset. Other types get no parameter, since released clients compare them.
+ */
+export const withCharset = (type: string): string => (type.startsWith('text/') ? `${type}; charset=utf-8` : type);
+
 export const DEFAULT_CONTENT_TYPE = 'application/octet-stream';
 
 /** Siblings as JSON. A value is a string whenever its bytes are valid UTF-8, else base64. */

@@ -3,7 +3,7 @@ import { bufferOf } from '../../../core/bytes.ts';
 import type { ErrorCode, StoreError } from '../../../platform/contracts/errors.ts';
 import { costOfBytes } from '../../serving/admission/demand.ts';
 import type { RequestContext } from '../request/request-context.ts';
-import { EVENTS_TYPE, feedType, httpDate, JSON_TYPE, METHODS } from './representations.ts';
+import { EVENTS_TYPE, feedType, httpDate, JSON_TYPE, METHODS, withCharset } from './representations.ts';
 
 /** Alternating names and values. Each character is one byte. */
 export type FlatHeaders = string[];
@@ -215,6 +215,6 @@ export function sendErrorEvent(ctx: RequestContext, error: StoreError, headers: 
   if (feedType(ctx.headers.accept) !== EVENTS_TYPE) return false;
   const retryMs = 1000 * (retryAfterS(error) ?? 1);
   const body = `retry: ${retryMs}\n${errorEvent(problemText(error, path))}`;
-  sendBytes(ctx, 200, [...headers, 'Content-Type', EVENTS_TYPE, 'Vary', 'Accept'], Buffer.from(body));
+  sendBytes(ctx, 200, [...headers, 'Content-Type', withCharset(EVENTS_TYPE), 'Vary', 'Accept'], Buffer.from(body));
   return true;
 }
