@@ -35,6 +35,8 @@ export class HttpContext extends Service<HttpOptions> {
   readonly originPolicy: OriginPolicy;
   draining = false;
   readonly feeds = new Set<RequestContext>();
+  /** The results that all streamed batches hold back. They also count in `budget`. */
+  heldResultBytes = 0;
   private hasBeenReady = false;
   private creationTag: string | undefined;
 

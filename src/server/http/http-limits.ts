@@ -45,6 +45,10 @@ export const JSON_BYTES_MAX = 64 * 1024;
 export const BATCH_ITEMS_MAX = 1000;
 /** Limits a batch, the values in its response, and a line of a streamed batch. See {@link batchBytesMax}. */
 export const BATCH_BYTES_MAX = 16 * 1024 * 1024;
+/** The results that a streamed batch holds back while its body arrives. */
+export const STREAM_HELD_BYTES_MAX = 16 * 1024 * 1024;
+/** The fraction of `bodyBytes` that all streamed batches together may hold back. */
+export const HELD_RESULTS_SHARE = 1 / 4;
 /** Strings, numbers, lists and so on in a batch, or in a line of a streamed one. See {@link batchValuesMax}. */
 const BATCH_VALUES_MAX = 512 * 1024;
 export const CONTEXT_CHARS_MAX = 4096;

@@ -237,15 +237,22 @@ export function valueBytesOf(outcome: ItemOutcome): number {
 
 /** Drops values that cannot be sent. A read then fails; a write was applied, so it still succeeds. */
 export function withoutValues(outcome: ItemOutcome, error: StoreError): ItemOutcome {
-  if (outcome.kind !== 'written') return { kind: 'failed', error };
+  return outcome.kind === 'written' ? withoutSiblings(outcome) : { kind: 'failed', error };
+}
+
+export function withoutSiblings(outcome: Extract<ItemOutcome, { kind: 'written' }>): ItemOutcome {
   return { ...outcome, result: { ...outcome.result, siblings: [] } };
+}
+
+/** Whether the outcome shows something that was read. */
+export function hasData(outcome: ItemOutcome): boolean {
+  if (outcome.kind === 'failed') return outcome.error instanceof OutOfBounds;
+  return outcome.kind === 'read' || (outcome.result.siblings?.length ?? 0) > 0;
 }
 
 /** Removes what was read for a client that has lost its permission since. */
 export function redacted(outcome: ItemOutcome, rejection: StoreError): ItemOutcome {
-  return outcome.kind === 'failed' && !(outcome.error instanceof OutOfBounds)
-    ? outcome
-    : withoutValues(outcome, rejection);
+  return hasData(outcome) ? withoutValues(outcome, rejection) : outcome;
 }
 
 /** An item's response, with the status of an equivalent single request. */

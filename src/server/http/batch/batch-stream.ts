@@ -6,7 +6,7 @@ import { BATCH_BYTES_MAX, BATCH_ITEMS_MAX, batchBytesMax, batchValuesMax } from 
 import { ClientGone, parseJson } from '../request/request-body.ts';
 import { defaultTimeoutMs } from '../request/request-turn.ts';
 import { LINES_TYPE } from '../response/representations.ts';
-import { sendHead } from '../response/response.ts';
+import { prepareHead } from '../response/response.ts';
 import { drained } from '../response/response-stream.ts';
 import {
   type BatchItem,
@@ -18,6 +18,8 @@ import {
   withExactOperation,
 } from './batch-items.ts';
 import { type BatchRunner, type ItemOutcome, lineOf, redacted, valueBytesOf, withoutValues } from './batch-runner.ts';
+import { HeldResults } from './held-results.ts';
+import { ResponseHold } from './response-hold.ts';
 
 /**
  * A streamed batch of any length, as newline-delimited JSON. Each line gets a response line, in order.
@@ -27,6 +29,7 @@ import { type BatchRunner, type ItemOutcome, lineOf, redacted, valueBytesOf, wit
  * 2. An invalid line gets an error, and the next one is served.
  * 3. If the client stalls, its token is revoked or memory runs out, a last line has the error. A node that is about to
  *    stop just ends the stream. Either way, lines without a response were not begun.
+ * 4. The response may be held while the body arrives ({@link ResponseHold}). Its status is 200 whatever happens then.
  */
 export function streamLines(runner: BatchRunner): Promise<void> {
   return new Promise((resolve, reject) => new LineStream(runner, resolve, reject).start());
@@ -46,6 +49,9 @@ class LineStream {
   private readonly splitter: LineSplitter;
   private readonly itemLimits: ItemLimits;
   private readonly valuesMax: number;
+  private readonly hold: ResponseHold;
+  /** The results of the lines before `slots`, if they have not been sent. */
+  private readonly held: HeldResults;
   /** The lines without a response, in order. */
   private slots: Slot[] = [];
   private slotBytes = 0;
@@ -68,11 +74,13 @@ class LineStream {
     private readonly resolve: () => void,
     private readonly reject: (error: unknown) => void,
   ) {
-    const { http, bucket } = runner;
+    const { http, ctx, bucket } = runner;
     const { limits } = http.options;
     this.itemLimits = itemLimits(http, bucket);
     this.valuesMax = batchValuesMax(limits);
     this.splitter = new LineSplitter(batchBytesMax(limits), (line) => this.begin(line));
+    this.hold = new ResponseHold(http, ctx, () => this.flushSoon());
+    this.held = new HeldResults(http);
   }
 
   start(): void {
@@ -83,7 +91,8 @@ class LineStream {
     outgoing.shouldKeepAlive = false;
     // The last header makes nginx forward each line immediately.
     const headers = ['Content-Type', LINES_TYPE, 'X-Accel-Buffering', 'no'];
-    sendHead(ctx, 200, [...http.newHeaders(), ...headers]);
+    prepareHead(ctx, 200, [...http.newHeaders(), ...headers]);
+    if (ctx.headers.transferEncoding !== undefined) this.hold.release();
     ctx.failBody = this.failInput;
     ctx.abortStream = (reason) => (reason.code === 'not-ready' ? this.endReading() : this.fail(reason));
     ctx.onDisconnect = this.onDisconnect;
@@ -100,7 +109,7 @@ class LineStream {
       const chunk: Buffer | null = incoming.read();
       if (chunk !== null) this.read(chunk);
       else if (bodyFailure !== undefined) this.fail(bodyFailure);
-      else if (!incoming.complete) return;
+      else if (!incoming.complete) return this.hold.awaitBody();
       else {
         this.splitter.end();
         this.endReading();
@@ -157,7 +166,7 @@ class LineStream {
 
   private fail(error: StoreError): void {
     if (this.input === 'ended') return;
-    this.add(0).outcome = { kind: 'failed', error };
+    this.add(0).outcome = { kind: 'failed', error: this.hold.explained(error) };
     this.endReading();
   }
 
@@ -171,6 +180,7 @@ class LineStream {
     this.input = 'ended';
     ctx.failBody = undefined;
     ctx.incoming.off('readable', this.readAvailable).resume();
+    this.hold.release();
     this.flushSoon();
   }
 
@@ -238,29 +248,68 @@ class LineStream {
     const { http, ctx } = this.runner;
     const { outgoing, socket } = ctx;
     if (this.output === 'ended') return;
-    this.output = 'idle';
     if (socket.destroyed) return this.end(new ClientGone());
-    const rejection = http.guard?.rejection(ctx);
-    let text = '';
-    let responded = 0;
-    for (const { outcome, bytes } of this.slots) {
-      if (outcome === undefined || text.length > FLUSH_CHARS) break;
-      text += lineOf(rejection === undefined ? outcome : redacted(outcome, rejection));
-      this.slotBytes -= bytes;
-      responded++;
-    }
-    this.slots = this.slots.slice(responded);
+    if (this.hold.isActive) this.holdResults();
+    this.output = 'idle';
+    const text = this.hold.isActive ? '' : this.takeResults();
     const isTaken = text === '' || outgoing.write(text);
-    http.budget.hold(ctx, this.slotBytes + this.splitter.bufferedBytes + (isTaken ? 0 : text.length));
-    if (!isTaken) {
-      this.output = 'blocked';
-      void drained(socket, http.options.clock).then(() => this.flush());
-    } else if (this.slots[0]?.outcome !== undefined) this.flushSoon();
+    const waitingBytes = this.held.bytes + this.slotBytes + this.splitter.bufferedBytes;
+    http.budget.hold(ctx, waitingBytes + (isTaken ? 0 : text.length));
+    if (!isTaken) this.awaitReader();
+    else if (this.slots[0]?.outcome !== undefined || (!this.hold.isActive && this.held.bytes > 0)) this.flushSoon();
     else if (this.input === 'ended' && this.slots.length === 0) {
       outgoing.end();
       this.end();
     }
     this.applyBackpressure();
+  }
+
+  private holdResults(): void {
+    if (this.runner.ctx.incoming.complete) return this.hold.release();
+    const bytesMax = this.held.bytes + FLUSH_CHARS;
+    this.removeCompleted((outcome) => {
+      if (this.held.bytes > bytesMax) return false;
+      if (this.held.add(outcome)) return true;
+      this.hold.release('no-room');
+      return false;
+    });
+  }
+
+  /** The next results to send. Empty if none is ready. */
+  private takeResults(): Buffer | string {
+    const { http, ctx } = this.runner;
+    const rejection = http.guard?.rejection(ctx);
+    const earlier = this.held.take(rejection);
+    if (earlier !== undefined) return earlier;
+    let text = '';
+    this.removeCompleted((outcome) => {
+      if (text.length > FLUSH_CHARS) return false;
+      text += lineOf(rejection === undefined ? outcome : redacted(outcome, rejection));
+      return true;
+    });
+    return text;
+  }
+
+  /** Removes the first slots, as long as they have an outcome and `take` accepts it. */
+  private removeCompleted(take: (outcome: ItemOutcome) => boolean): void {
+    let removed = 0;
+    for (const { outcome, bytes } of this.slots) {
+      if (outcome === undefined || !take(outcome)) break;
+      this.slotBytes -= bytes;
+      removed++;
+    }
+    this.slots = this.slots.slice(removed);
+  }
+
+  private awaitReader(): void {
+    const { http, ctx } = this.runner;
+    this.output = 'blocked';
+    // A failure discards the rest of the body, so that a client which is stuck in sending it begins to read.
+    const timer = this.hold.awaitReader((error) => this.fail(error));
+    void drained(ctx.socket, http.options.clock).then(() => {
+      timer?.cancel();
+      this.flush();
+    });
   }
 
   /** Pauses or resumes reading. While it is paused, the client's connection may be idle. */
@@ -271,6 +320,7 @@ class LineStream {
     const input = this.output === 'blocked' || this.isThrottled || this.awaitsStep || isFull ? 'paused' : 'reading';
     if (input === this.input) return;
     this.input = input;
+    this.hold.stopAwaitingBody();
     ctx.failBody = input === 'paused' ? undefined : this.failInput;
     this.readAvailable();
   }
@@ -278,6 +328,8 @@ class LineStream {
   private end(error?: ClientGone): void {
     this.input = 'ended';
     this.output = 'ended';
+    this.hold.stopAwaitingBody();
+    this.held.clear();
     this.runner.ctx.failBody = undefined;
     this.runner.ctx.abortStream = undefined;
     this.runner.ctx.onDisconnect = undefined;

@@ -12,7 +12,7 @@ const SENDING_FACTOR = 12;
 /** How long a client that has its last response may neither send nor close, in ms: nginx's lingering_timeout. */
 const END_MS = 5000;
 /** A client that transfers nothing for this fraction of `progressMs` is stalled: 2 s by default. */
-const STALL_SHARE = 0.2;
+export const STALL_SHARE = 0.2;
 
 /**
  * Tells slow clients from dead ones by a token bucket: each `tick` drains it, and transferred bytes refill it. A client

@@ -31,9 +31,14 @@ export function sendEmpty(ctx: RequestContext, status: number, headers: FlatHead
 
 /** Begins a streamed response. For HTTP/1.0, it ends with the connection. */
 export function sendHead(ctx: RequestContext, status: number, headers: FlatHeaders): void {
+  prepareHead(ctx, status, headers);
+  ctx.outgoing.flushHeaders();
+}
+
+/** Fixes the head of a streamed response, which leaves only with `flushHeaders`. No error can replace it any more. */
+export function prepareHead(ctx: RequestContext, status: number, headers: FlatHeaders): void {
   ctx.outgoing.shouldKeepAlive &&= ctx.isHttp11;
   writeHead(ctx, status, headers);
-  ctx.outgoing.flushHeaders();
   ctx.grant?.release();
 }
 
