@@ -32,6 +32,9 @@ it.each([problem(409, 'patch-failed', 'Failed', 'operation 0'), problem(404, 'no
 it.each<[string, (client: QuorateClient) => Promise<unknown>]>([
   ['merge: expected an object', (client) => client.merge('b', 'k', [{ op: 'remove', path: '/a' }])],
   ['merge: expected an object', (client) => client.merge('b', 'k', new Date())],
+  ['merge: expected an object', (client) => client.merge('b', 'k', [])],
+  ['merge: expected an object', (client) => client.merge('b', 'k', null as never)],
+  ['merge: expected an object', (client) => client.batch('b', [{ op: 'merge', key: 'k', patch: [] }])],
   ['patch: expected a list', (client) => client.patch('b', 'k', { a: 1 } as never)],
   ['JSON cannot express NaN', (client) => client.merge('b', 'k', { a: Number.NaN })],
   ['JSON cannot express Infinity', (client) => client.merge('b', 'k', { a: [1 / 0] })],

@@ -46,7 +46,6 @@ it.each([
   ['{"a":[{"b":"c"}]}', '{"a":[1]}', '{"a":[1]}'],
   ['["a","b"]', '["c","d"]', '["c","d"]'],
   ['{"a":"b"}', '["c"]', '["c"]'],
-  ['{"a":"foo"}', 'null', 'null'],
   ['{"a":"foo"}', '"bar"', '"bar"'],
   ['{"e":null}', '{"a":1}', '{"e":null,"a":1}'],
   ['[1,2]', '{"a":"b","c":null}', '{"a":"b"}'],
@@ -59,15 +58,35 @@ it.each([
   ['[{"op":"remove","path":"/a"}]', /^invalid .*list of operations.*json-patch/],
   [' [{"path":1,"\\u006fp":null}, {"op":"x","path":""}]', /^invalid .*list of operations/],
   [JSON.stringify(' {"a":2}'), /^invalid .*encoded twice/],
-  ['\uFEFF{"a":2}', /^invalid .*BOM/],
+  ['[]', /^invalid .*send {} to change no field/],
+  [' [\n] ', /^invalid .*send {} to change no field/],
+  ['null', /^invalid .*send {} to change no field/],
+  ['null\r\n', /^invalid .*send {} to change no field/],
 ])('refuses %s as a merge patch', (patch, error) => {
   expect(patched('{"a":1}', patch, 'merge')).toMatch(error);
 });
 
-it.each(['[]', '[{"op":"add"}]', '[{"op":"add","path":""},1]', '"{a}"', '"[1]"', '"null"', '{"op":"add","path":""}'])(
-  'takes %s as a merge patch, although it resembles a mistake',
-  (patch) => expect(patched('{}', patch, 'merge')).toBe(patch),
+it.each([
+  '[null]',
+  '[{"op":"add"}]',
+  '[{"op":"add","path":""},1]',
+  '"{a}"',
+  '"[1]"',
+  '"null"',
+  '{"op":"add","path":""}',
+])('takes %s as a merge patch, although it resembles a mistake', (patch) =>
+  expect(patched('{}', patch, 'merge')).toBe(patch),
 );
+
+it('takes an empty list as a JSON Patch, and as a field of a merge patch', () => {
+  expect(patched('{"a":1}', '[]')).toBe('{"a":1}');
+  expect(patched('{"a":1}', '{"a":[]}', 'merge')).toBe('{"a":[]}');
+});
+
+it('ignores a byte order mark before a patch, and keeps one within a string', () => {
+  expect(patched('{"a":1}', '\uFEFF{"a":"\uFEFF"}', 'merge')).toBe('{"a":"\uFEFF"}');
+  expect(patched('{"a":1}', '\uFEFF[{"op":"remove","path":"/a"}]')).toBe('{}');
+});
 
 describe('the text that a patch does not change', () => {
   const VALUE = '{"2":1e400,"price":19.90,"\\u0061":{ "id": 12345678901234567890 },"1":[-0]}';
@@ -195,6 +214,7 @@ describe('on values that no library rounds', () => {
 
   it('merges have the result of json-merge-patch', () => {
     const property = fc.property(json, json, (value, patch) => {
+      fc.pre(!['[]', 'null'].includes(JSON.stringify(patch)));
       const expected = require('json-merge-patch').apply(structuredClone(value), structuredClone(patch));
       expect(JSON.parse(patched(JSON.stringify(value), JSON.stringify(patch, null, 1), 'merge'))).toEqual(expected);
     });

@@ -48,7 +48,9 @@ export type PatchOperation = { readonly path: Path } & (
 type Invalid = (field: string, reason: string) => Error;
 
 /** The caller limits the size of the text. Errors: those that `invalid` makes. */
-export function readPatch(format: PatchFormat, text: string, invalid: Invalid): Patch {
+export function readPatch(format: PatchFormat, sent: string, invalid: Invalid): Patch {
+  // Windows tools begin a text with a byte order mark. Other nodes get the patch without it.
+  const text = sent.replace(/^\uFEFF/, '');
   const parsed = parsePatch(format, text, invalid);
   const mistake = Array.isArray(parsed) ? undefined : mistakeIn(parsed);
   if (mistake !== undefined) throw invalid('', mistake);
@@ -64,11 +66,14 @@ export function uncheckedPatch(format: PatchFormat, text: string): Patch {
   return { kind: 'patch', format, text, growth: mayCopy ? PATCH_BYTES_MAX : text.length };
 }
 
-/** By RFC 7396, these two merge patches would replace the whole value, which hardly any sender means. */
+/** By RFC 7396, these merge patches would replace the whole value, which hardly any sender means. */
 function mistakeIn(document: Span): string | undefined {
   if (document.type === 'object') return undefined;
   const items = split(document);
-  if (Array.isArray(items) && items.length > 0 && items.every(resemblesOperation))
+  // PHP encodes an empty map as a list, and Go a nil map as null.
+  if (document.text === 'null' || (Array.isArray(items) && items.length === 0))
+    return 'expected the fields to set, not [] or null: send {} to change no field, or use PUT to replace the value';
+  if (Array.isArray(items) && items.every(resemblesOperation))
     return 'expected the fields to set, not a list of operations: send those as application/json-patch+json, or in a batch with the op patch';
   if (parseSpan(stringIn(document) ?? '')?.type === 'object')
     return 'expected the fields to set, not a string: the object was encoded twice, so encode it once';

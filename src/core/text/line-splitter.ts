@@ -1,5 +1,7 @@
 const NEWLINE = 0x0a;
-const CARRIAGE_RETURN = 0x0d;
+
+/** Windows tools end a line with a carriage return, and begin even an empty file with a byte order mark. */
+const isBlank = (line: Buffer): boolean => line.length <= 4 && /^\uFEFF?\r?$/.test(line.toString());
 
 /** Splits a byte stream into lines, and skips blank ones. Buffers at most one line of up to `lineBytesMax`. */
 export class LineSplitter {
@@ -36,7 +38,7 @@ export class LineSplitter {
     this.bufferedBytes = 0;
     this.isTooLong = false;
     if (isTooLong) this.onLine(undefined);
-    else if (line.length > 1 || (line.length === 1 && line[0] !== CARRIAGE_RETURN)) this.onLine(line);
+    else if (!isBlank(line)) this.onLine(line);
   }
 
   private buffer(piece: Buffer): void {

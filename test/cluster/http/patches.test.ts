@@ -50,7 +50,8 @@ describe('over HTTP', () => {
     ['players/poor', 'application/json', '{}', { status: 415, detail: expect.stringContaining(MERGE) }],
     ['players/poor', MERGE, JSON.stringify([PAY]), { status: 400, detail: expect.stringContaining(PATCH) }],
     ['players/poor', MERGE, JSON.stringify('{"gold":1}'), { status: 400, detail: expect.stringContaining('twice') }],
-    ['players/poor', PATCH, '\uFEFF[]', { status: 400, detail: expect.stringContaining('BOM') }],
+    ['players/poor', MERGE, '[]', { status: 400, detail: expect.stringContaining('send {}') }],
+    ['players/poor', MERGE, 'null', { status: 400, detail: expect.stringContaining('send {}') }],
     ['players/poor', PATCH, '[{"op":"add","path":"gold","value":1}]', { code: 'bad-body', field: '0.path' }],
     ['players/poor', MERGE, '{"gold":', { code: 'bad-body' }],
     ['players/poor', MERGE, Buffer.from([34, 0xff, 34]), { code: 'bad-body' }],
@@ -72,6 +73,20 @@ describe('over HTTP', () => {
       expect(await textAt('exact')).toBe(item.patch);
     },
   );
+
+  it.each(['[]', 'null'])('a batch and a stream refuse %s as a merge patch', async (patch) => {
+    await client.put('players', 'kept', '{"gold":1}');
+    const item = { op: 'merge', key: 'kept', patch };
+    for (const [type, sent] of Object.entries({ json: { items: [item] }, 'x-ndjson': item })) {
+      const request = {
+        method: 'POST',
+        headers: { 'content-type': `application/${type}` },
+        body: JSON.stringify(sent),
+      };
+      expect(await (await fetch(`${cluster.url('n3')}/v1/batch/players`, request)).text()).toContain('send {}');
+    }
+    expect(await textAt('kept')).toBe('{"gold":1}');
+  });
 
   it('a stream refuses a list as a merge patch, and serves the large patches around it', async () => {
     await client.put('players', 'streamed', '{}');

@@ -10,7 +10,7 @@ import { BATCH_ITEMS_MAX, batchBytesMax, batchValuesMax } from '../http-limits.t
 import { allow } from '../middleware/allow.ts';
 import { readMessagePack } from '../request/message-pack.ts';
 import { batchParameters } from '../request/query-parameters.ts';
-import { collectBody, parseJson } from '../request/request-body.ts';
+import { collectBody, parseJson, withoutBom } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import type { RequestHeaders } from '../request/request-headers.ts';
 import { badHeader, rejectContentEncoding } from '../request/request-headers.ts';
@@ -164,7 +164,7 @@ function jsonItems(body: Buffer, valuesMax: number): readonly unknown[] {
   const batch = parseJson(body, 'body', valuesMax);
   const items = itemsOf(batch);
   if (!items.some(isMapUpdate)) return items;
-  const exact = itemsOf(withExactNumbers(batch, body.toString()));
+  const exact = itemsOf(withExactNumbers(batch, withoutBom(body).toString()));
   return items.map((item, i) => withExactOperation(item, exact[i]));
 }
 

@@ -3,7 +3,7 @@ import { withExactNumbers } from '../../../core/text/exact-json.ts';
 import { LineSplitter } from '../../../core/text/line-splitter.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import { BATCH_BYTES_MAX, BATCH_ITEMS_MAX, batchBytesMax, batchValuesMax } from '../http-limits.ts';
-import { ClientGone, parseJson } from '../request/request-body.ts';
+import { ClientGone, parseJson, withoutBom } from '../request/request-body.ts';
 import { defaultTimeoutMs } from '../request/request-turn.ts';
 import { LINES_TYPE } from '../response/representations.ts';
 import { prepareHead } from '../response/response.ts';
@@ -197,7 +197,9 @@ class LineStream {
     try {
       if (line === undefined) throw new StoreError('value-too-large', 'the line is too long');
       const sent = parseJson(line, 'line', this.valuesMax);
-      const exact = isMapUpdate(sent) ? withExactOperation(sent, withExactNumbers(sent, line.toString())) : sent;
+      const exact = isMapUpdate(sent)
+        ? withExactOperation(sent, withExactNumbers(sent, withoutBom(line).toString()))
+        : sent;
       item = readItem(exact, this.itemLimits);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;

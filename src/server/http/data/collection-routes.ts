@@ -14,7 +14,7 @@ import type { HttpContext } from '../http-context.ts';
 import { batchBytesMax } from '../http-limits.ts';
 import { allow, type KeyRight } from '../middleware/allow.ts';
 import { pieceParameters } from '../request/query-parameters.ts';
-import { badBody, collectBody, parseJson, tooManyValues } from '../request/request-body.ts';
+import { badBody, collectBody, parseJson, tooManyValues, withoutBom } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { checkWriteHeaders, rejectMeta } from '../request/request-headers.ts';
 import { addressAt, COLLECTIONS_PREFIX } from '../request/request-target.ts';
@@ -111,7 +111,8 @@ async function write(http: HttpContext, ctx: RequestContext): Promise<void> {
   requireLinearizable(http, address.bucket);
   const condition = writeCondition(http, address.bucket, headers);
   const checkLoad = backlogCheck(http, address.bucket, keyDemand);
-  const put = putOf(headers, await collectBody(http, ctx, batchBytesMax(http.options.limits), { checkLoad }));
+  const body = await collectBody(http, ctx, batchBytesMax(http.options.limits), { checkLoad });
+  const put = putOf(headers, withoutBom(body));
   await keyTurn(http, ctx, address.bucket, parameters);
   const piece = pieceIn(put);
   const request = writeRequest(http, ctx, address, parameters, put, condition);

@@ -181,7 +181,7 @@ export async function readExactJson(
 ): Promise<unknown> {
   checkJsonHeaders(ctx.headers);
   const body = await collectBody(http, ctx, bytesMax, checks);
-  return withExactNumbers(parseJson(body), body.toString());
+  return withExactNumbers(parseJson(body), withoutBom(body).toString());
 }
 
 /** Errors: `unsupported-media-type`, `unsupported-encoding`. */
@@ -212,10 +212,15 @@ export function parseJson(bytes: Buffer, what = 'body', valuesMax = Number.POSIT
   if (!isUtf8(bytes)) throw new StoreError('bad-body', `the ${what} is not valid UTF-8`);
   if (hasMoreValues(bytes, valuesMax)) throw tooManyValues(what, valuesMax);
   try {
-    return JSON.parse(bytes.toString('utf8'));
+    return JSON.parse(withoutBom(bytes).toString());
   } catch (cause) {
     throw new StoreError('bad-body', `the ${what} is not valid JSON`, {}, { cause });
   }
+}
+
+/** Drops the byte order mark with which Windows tools begin JSON. Not for a value, which is stored with all its bytes. */
+export function withoutBom(json: Buffer): Buffer {
+  return json[0] === 0xef && json[1] === 0xbb && json[2] === 0xbf ? json.subarray(3) : json;
 }
 
 export function tooManyValues(what: string, valuesMax: number): StoreError {
