@@ -171,6 +171,12 @@ describe('an expiry time', () => {
     expect(await load(lineOf('a', '01/02/2020'))).toEqual({ code: 1, stderr, stored: { a: 'never' } });
   });
 
+  it('that was never set fails its line, and does not delete the key', async () => {
+    await load(lineOf('a', 'never'));
+    const stderr = expect.stringContaining('line 1: expires: "0001-01-01T00:00:00Z" stands for a time that was never');
+    expect(await load(lineOf('a', '0001-01-01T00:00:00Z'))).toEqual({ code: 1, stderr, stored: { a: 'never' } });
+  });
+
   it('without a zone gets one warning', async () => {
     const { code, stderr } = await load(lineOf('a', '2131-05-01 12:00') + lineOf('b', '2131-05-01 12:00'));
     expect([code, stderr]).toEqual([0, expect.stringMatching(/^.*line 1: expires has no time zone.*\n$/)]);
