@@ -92,6 +92,17 @@ it.skipIf(!hasNginx)('nginx passes all metadata, and the longest headers', async
   expect(long.headers['quorate-node']).toBeDefined();
 });
 
+it.skipIf(!hasNginx)('nginx keeps keys apart that differ only in slashes or escapes', async () => {
+  const port = await startNginx();
+  const paths = ['a', '/a', '%2F%2Fa', 'a/', 'a/b', 'a//b', 'a%252Fb', 'a%3Fb', 'a+b', 'a%20b'];
+  for (const path of paths) await send(port, `/v1/kv/b/${path}`, { method: 'PUT', body: path });
+  const direct = new QuorateClient([cluster.url('n1')]);
+  for (const path of paths) {
+    const read = await direct.get('b', decodeURIComponent(path));
+    expect(read.kind === 'value' && read.text()).toBe(path);
+  }
+});
+
 it('a node that is cut off fails the check of its quorum, and a client reads from the others', async () => {
   const statuses = (path: string) => Promise.all(cluster.ids.map((id) => statusOf(cluster.httpPort(id), path)));
   cluster.network.cut(['n1'], ['n2', 'n3'], 'held');
