@@ -22,11 +22,16 @@ set -eu
 
 RESTORED=/backups/restored
 ARRIVING=.restoring
+# Marks a copy that this run has checked. Another run of the script may have replaced the copies meanwhile.
+CHECKED=checked-$$-$(date +%s)
 
 # The functions that run in a claim. Their arguments are data folders.
 IN_CLAIM='
   folders() { ls | grep -xE "quorate-[0-9]+(\.[0-9]+)?" || true; }
   has_data() { [ -e "$1/state" ] || [ -e "$1/state.old" ] || [ -e "$1/log" ] || [ -e "$1/log.old" ]; }
+  require_copies() {
+    for one; do [ -e "$ARRIVING/$one/$CHECKED" ] || { echo "the copy of $one is gone: is another restore running?" >&2; exit 1; }; done
+  }
   set_aside() { if [ -e "$1" ]; then rm -rf "$1.old"; mv "$1" "$1.old"; fi; }
   close() { mkdir -p "$1/incomplete"; sync; set_aside "$1/log"; sync; }
   swap() {
@@ -51,6 +56,7 @@ backup='' overwrite='' options='' ordinals='' progress=''
 while [ $# -gt 0 ]; do
   case $1 in
     --backup) backup=${2:?expected the name of a backup after --backup} && shift ;;
+    --backup=) fail 'expected the name of a backup after --backup=' ;;
     --backup=*) backup=${1#*=} ;;
     --overwrite) overwrite=yes ;;
     *) options="$options $1" ;;
@@ -62,7 +68,7 @@ done
 in_claim() {
   claim=$1 commands=$2
   shift 2
-  within "$claim" "cd $DATA; ARRIVING=$ARRIVING; $IN_CLAIM; $commands" "$@"
+  within "$claim" "cd $DATA; ARRIVING=$ARRIVING; CHECKED=$CHECKED; $IN_CLAIM; $commands" "$@"
 }
 
 clean_up() {
@@ -81,7 +87,10 @@ report() {
   for ordinal in $ordinals; do
     held=$(in_claim "$ordinal" 'for one in $(folders); do describe "$one"; done' 2> /dev/null) || held=$unknown
     echo "${held:-no data}" | sed "s/^/  data-quorate-$ordinal holds /"
+    case $held in *'refuses to start'*) is_closed=yes ;; esac
   done
+  # An earlier run may have closed the folders.
+  [ -z "${is_closed:-}" ] || [ "$progress" = swapping ] || echo 'Do not start the nodes.'
   case $progress in
     '') echo 'This run has changed no data. Remove the cause, and run the script again: on empty claims, nodes form an empty cluster.' ;;
     copying) echo 'This run has deleted no data. Remove the cause, and run the script again.' ;;
@@ -134,13 +143,23 @@ copy_folder() {
   sent=$(within backups "$checksum" "$RESTORED/$1")
   arrived=$(within "$2" "$checksum" "$DATA/$ARRIVING/$1")
   [ "$arrived" = "$sent" ] || fail "the copy of $1 is damaged"
+  in_claim "$2" ': > "$ARRIVING/$1/$CHECKED"' "$1"
   echo "copied $1 to data-quorate-$2"
+}
+
+# close_old ORDINAL: step 3.
+close_old() {
+  # shellcheck disable=SC2046
+  in_claim "$1" 'require_copies "$@"; for one in $(folders); do close "$one"; done' $(nodes_of "$1")
 }
 
 # finish ORDINAL: step 4. Only `swap` deletes data.
 finish() {
   if [ -n "$overwrite" ]; then place=swap; else place=fill; fi
-  in_claim "$1" 'for one in $(folders); do $1 "$one"; done; for one in $(folders); do open "$one"; done; rm -r $ARRIVING; sync' $place
+  # shellcheck disable=SC2046
+  in_claim "$1" 'place=$1; shift; require_copies "$@"
+    for one in $(folders); do $place "$one"; done; for one in $(folders); do open "$one"; done; rm -r $ARRIVING; sync' \
+    $place $(nodes_of "$1")
 }
 
 require_stopped
@@ -156,9 +175,12 @@ choose_backup
 count=$(($(echo "$nodes" | cut -d - -f 2 | cut -d . -f 1 | sort -n | tail -n 1) + 1))
 # Pods without a backup count too: their folders belong to the old cluster, which the new one rejects.
 ordinals=$( (seq 0 $((count - 1)) && echo "$bound") | grep . | sort -nu)
+# A refusal must come before the new claims exist: on them, nodes could form an empty cluster.
+[ -n "$overwrite" ] || for ordinal in $bound; do require_no_data "$ordinal"; done
 # shellcheck disable=SC2086
 reach_new_claims $ordinals
-[ -n "$overwrite" ] || for ordinal in $ordinals; do require_no_data "$ordinal"; done
+# A claim without a volume may get one that has data.
+[ -n "$overwrite" ] || for ordinal in $ordinals; do has "$ordinal" "$bound" || require_no_data "$ordinal"; done
 
 progress=copying
 for ordinal in $ordinals; do prepare "$ordinal"; done
@@ -172,7 +194,7 @@ done
 
 require_stopped
 progress=swapping
-[ -z "$overwrite" ] || for ordinal in $ordinals; do in_claim "$ordinal" 'for one in $(folders); do close "$one"; done'; done
+[ -z "$overwrite" ] || for ordinal in $ordinals; do close_old "$ordinal"; done
 # Claims without a backup end up empty, so they come last: on their own, their nodes could form a new cluster.
 for ordinal in $ordinals; do [ -z "$(nodes_of "$ordinal")" ] || finish "$ordinal"; done
 for ordinal in $ordinals; do [ -n "$(nodes_of "$ordinal")" ] || finish "$ordinal"; done

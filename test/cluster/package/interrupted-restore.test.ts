@@ -20,12 +20,12 @@ function write(path: string, text: string): void {
   writeFileSync(path, text, { mode: 0o755 });
 }
 
-/** Numbers the calls of the programs in FAULTY. Call FAULT_AT does nothing, and exits with FAULT_CODE. */
+/** Numbers the calls of the programs in FAULTY. Call FAULT_AT does nothing, and exits with FAULT_CODE, or runs FAULT_SCRIPT first. */
 const faulty = (name: string, real: string) => `#!/bin/sh
 case " $FAULTY " in *" ${name} "*)
   number=1
   until (set -C; echo "${name} $*" > "$KUBERNETES/calls/$number") 2> /dev/null; do number=$((number + 1)); done
-  [ $number != "$FAULT_AT" ] || exit "$FAULT_CODE"
+  [ $number != "$FAULT_AT" ] || eval "\${FAULT_SCRIPT:-exit $FAULT_CODE}"
 esac
 exec ${real} "$@"
 `;
@@ -51,6 +51,7 @@ interface Fault {
   readonly programs: string;
   readonly at: number;
   readonly code: number;
+  readonly script?: string;
 }
 
 /** The claims of a stopped cluster, and a backup. */
@@ -69,7 +70,12 @@ class Claims {
   restore(fault?: Fault): Promise<{ isDone: boolean; stderr: string; calls: number }> {
     const calls = join(this.folder, 'calls');
     mkdirSync(calls, { recursive: true });
-    const faults = { FAULTY: fault?.programs, FAULT_AT: `${fault?.at}`, FAULT_CODE: `${fault?.code}` };
+    const faults = {
+      FAULTY: fault?.programs,
+      FAULT_AT: `${fault?.at}`,
+      FAULT_CODE: `${fault?.code}`,
+      FAULT_SCRIPT: fault?.script,
+    };
     const env = { ...process.env, ...faults, KUBERNETES: this.folder, PATH: `${top}/bin:${process.env.PATH}` };
     return new Promise((done) =>
       execFile('sh', ['deploy/kubernetes-restore.sh', '--overwrite'], { env }, (error, _, stderr) =>
@@ -142,3 +148,15 @@ it.concurrent.each([
   },
   900_000,
 );
+
+it('if another run removes the copies before any of the last steps, no claim loses its data', async () => {
+  const { calls } = await new Claims().restore({ programs: 'kubectl', at: 0, code: 0 });
+  const script = 'rm -rf "$KUBERNETES"/claims/data-*/.restoring/*';
+  for (let at = calls - 8; at <= calls; at++) {
+    const claims = new Claims();
+    const { isDone, stderr } = await claims.restore({ programs: 'kubectl', at, code: 0, script });
+    const held = await Promise.all(NODES.map((node) => claims.held(node)));
+    if (isDone) expect(held, stderr).toEqual(RESTORED);
+    for (const { data } of held) expect(data, stderr).not.toBe('none');
+  }
+});
