@@ -70,7 +70,9 @@ it('lets no owner count as synced with this one before it has the keys that have
 
 it('lets no listing take this owner for as outdated as its clock', async () => {
   cluster.pause('n1');
-  await cluster.start(['n3']);
+  // Readiness would wait for the paused n1, and n2 gives up its comparison by then.
+  await cluster.launch('n3');
+  await cluster.until(() => cluster.node('n3').api.notServing() === undefined, 'n3 to serve');
   await cluster.pass(1000);
   expect(replicaAt('n2').deferredDots.exist).toBe(true);
   const page = await cluster.settle(

@@ -7,7 +7,7 @@ import { nodeId, partition } from '../../../src/core/ids.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isRaft, isReply, requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';
-import { errorOf, put } from '../../support/requests.ts';
+import { errorOf, get, put, valuesOf } from '../../support/requests.ts';
 
 const PARTITIONS = 8;
 const KEYS = Array.from({ length: 40 }, (_, i) => `key-${i}`);
@@ -90,11 +90,14 @@ describe('while partitions change their owners', () => {
     await cluster.until(() => stateOf('n5')?.ownership.every(({ change }) => change === undefined) === true, 'the end');
     await cluster.pass(1100);
     await deliver();
-    expect(await errorOf(cluster.settle(open))).toMatchObject({
-      code: 'quorum-impossible',
-      details: { outcome: 'not_applied' },
-    });
+    // The write starts again in the newer view, so the acknowledgement is that of a present owner.
+    const { quorum } = await cluster.settle(open);
+    const [acknowledger = ''] = quorum.timings.map(({ node }) => node);
+    expect(quorum).toMatchObject({ owners: 1, fallbacks: 0, epoch: stateOf('n1')?.epoch });
+    expect(ownersOf(key)).toContain(acknowledger);
     expect(leftovers()[4]).toBe(0);
+    await cluster.crash('n5');
+    expect(valuesOf(await cluster.settle(api(acknowledger).keys.get(get(key, { r: 'all' }))))).toEqual(['late']);
   });
 
   it('an owner that has not heard of the change does not have former owners alone acknowledge a write', async () => {
