@@ -6,12 +6,22 @@
 groups:
   - name: quorate-nodes
     rules:
-      # The first part names a process. The second adds up the time in which a machine was down or not ready.
+      - record: quorate:process:not_ready
+        expr: quorate_ready == 0
+
+      - record: quorate:machine:not_ready
+        expr: up{job="quorate"} unless on (job, instance) quorate_ready == 1
+
+      # One long outage, or more short ones than two planned restarts explain.
       # If a restart takes longer than 5 minutes, raise the limits here, and the `5m` in QuorateMembersNotUp.
       - alert: QuorateNodeNotReady
         expr: |
-          count_over_time((quorate_ready == 0)[15m:15s]) > 5 * 4 or on (job, instance)
-          count_over_time((up{job="quorate"} unless on (job, instance) quorate_ready == 1)[15m:15s]) > 5 * 4
+          count_over_time(quorate:process:not_ready[6m:15s]) > 5 * 4 or
+          count_over_time(quorate:process:not_ready[30m:15s]) > 10 * 4 and count_over_time(quorate:process:not_ready[10m:15s])
+          or on (job, instance) (
+            count_over_time(quorate:machine:not_ready[6m:15s]) > 5 * 4 or
+            count_over_time(quorate:machine:not_ready[30m:15s]) > 10 * 4 and count_over_time(quorate:machine:not_ready[10m:15s])
+          )
         labels: { severity: critical }
         annotations:
           summary: '{{ or $labels.node $labels.instance }} is not ready, or Prometheus cannot scrape it.'
@@ -78,10 +88,19 @@ groups:
         annotations:
           summary: '{{ or $labels.node $labels.instance }} has differed from another owner for minutes.'
 
-      # At their limit the hints stop growing, which must not end the alert. The ranges bridge pauses in the load.
-      - alert: QuorateHintsPileUp
+      # At their limit the hints stop growing, and are refused. The ranges bridge pauses in the load.
+      - record: quorate:hints:growing
         expr: delta(quorate_hints[10m]) > 0 or increase(quorate_hints_refused_total[10m]) > 0
-        for: 15m
+
+      # Hints are refused, or have grown for 15 minutes. `irate` and `idelta` compare the last two scrapes, so the alert
+      # cannot begin after the growth has ended.
+      - alert: QuorateHintsPileUp
+        expr: |
+          count_over_time((irate(quorate_hints_refused_total[2m]) > 0)[15m:15s]) > 5 * 4 or
+          count_over_time((
+            (idelta(quorate_hints[2m]) > 0 or irate(quorate_hints_refused_total[2m]) > 0)
+            and count_over_time(quorate:hints:growing[15m:15s]) >= 15 * 4
+          )[10m:15s])
         labels: { severity: warning }
         annotations:
           summary: '{{ or $labels.node $labels.instance }} keeps more and more hints, or has no room for them.'

@@ -36,7 +36,8 @@ const PROBLEMS: readonly (readonly [string, number, Series])[] = [
   ['QuorateCatchingUp', 11, { quorate_catching_up: '0 1x19' }],
   ['QuorateReplicasDiverged', 11, { quorate_sync_diverged_seconds: '0+60x19' }],
   ['QuorateHintsPileUp', 16, { quorate_hints: '0+1x19' }],
-  ['QuorateHintsPileUp', 16, { quorate_hints: '0+1x4 4x19', quorate_hints_refused_total: '0x4 1+1x19' }],
+  ['QuorateHintsPileUp', 10, { quorate_hints: '0+1x4 4x19', quorate_hints_refused_total: '0x4 1+1x19' }],
+  ['QuorateHintsPileUp', 6, { quorate_hints_refused_total: '0+1x7 7x9' }],
   ['QuorateRetainedDataFillsDisk', 6, { quorate_retained_for_peer_bytes: '500 501x9' }],
   ['QuorateDiskFull', 2, { quorate_disk_full: '0 1x9' }],
   ['QuorateDiskStalled', 2, { quorate_disk_stalled: '0 1x9' }],
@@ -94,6 +95,12 @@ const HARMLESS: Readonly<Record<string, Series>> = {
     quorate_ready: '1 stale _ _ 0 1x85',
     quorate_provisional_reads: '0 stale _ _ 1 0x85',
   },
+  'two restarts of four minutes in a row': {
+    up: '1 0x3 1x3 0x3 1x77',
+    quorate_ready: '1 stale _x3 1x3 stale _x3 1x77',
+  },
+  'hints that grow for seven minutes, and then stay': { quorate_hints: '0+1x7 7x82' },
+  'hints that are refused for four minutes': { quorate_hints_refused_total: '0+1x4 4x85' },
   'the restart of another node': {
     quorate_members_down: '0 1x3 0x85',
     quorate_hints: '0+100x4 0x85',
@@ -209,14 +216,14 @@ describe.skipIf(!HAS_PROMTOOL)('Prometheus', () => {
   });
 
   it.each([
-    ['is down for four of every five minutes', 'r----', ['']],
-    ['has two processes, and fails at every start', 's-', ['n1', 'n1.2']],
-  ])('fires for a machine that %s, alone or beside a healthy one', (_, cycle, processes) => {
+    ['is down for four of every five minutes', 'r----', [''], 13],
+    ['has two processes, and fails at every start', 's-', ['n1', 'n1.2'], 7],
+  ])('fires for a machine that %s, alone or beside a healthy one', (_, cycle, processes, minute) => {
     const states = cycle.repeat(20);
     const crashing = machine('a', states, '', processes);
     const observer = machine('b', 'r'.repeat(40), states.replace(/[-s]/g, '1').replaceAll('r', '0'));
     const alerts = ['QuorateNodeNotReady', 'QuorateNodeRestartsOften'];
-    const alone = [...fire(['QuorateNodeNotReady'], [7]), ...fire(alerts, [28, 29, 30])];
+    const alone = [...fire(['QuorateNodeNotReady'], [minute]), ...fire(alerts, [28, 29, 30])];
     const observed = fire([...alerts, 'QuorateMembersNotUp'], [28, 29, 30]);
     expect(testRules(crashing, { promql_expr_test: alone })).toContain('SUCCESS');
     expect(testRules({ ...crashing, ...observer }, { promql_expr_test: observed })).toContain('SUCCESS');

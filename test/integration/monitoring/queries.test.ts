@@ -64,6 +64,11 @@ describe.skipIf(!HAS_PROMTOOL)('the dashboard', () => {
     expect(panel.fieldConfig?.defaults.thresholds?.steps[0]?.color).toBe('red');
   });
 
+  it('shows no number of ready nodes in green, since it may be one of many', () => {
+    const steps = panels.find(({ title }) => title === 'Ready nodes')?.fieldConfig?.defaults.thresholds?.steps;
+    expect(steps?.map(({ color }) => color)).toEqual(['red', 'text']);
+  });
+
   it('shows no ready node, a failed scrape, and nothing else once every node is dead', async () => {
     const text = await scrape();
     const alive = Object.entries(seriesOf('quorate', [text, text]));
