@@ -11,7 +11,7 @@ import {
 } from '../platform/config/cluster-config.ts';
 import { nodeOf } from '../platform/config/load-config.ts';
 import { recordDifferences } from '../platform/config/record-differences.ts';
-import { FatalError } from '../platform/contracts/errors.ts';
+import { FatalError, messageOf } from '../platform/contracts/errors.ts';
 import type { Logger } from '../platform/contracts/ports.ts';
 import { DEFAULT_RPC_LIMITS } from '../platform/rpc/limits.ts';
 import { TcpTransport } from '../platform/rpc/transport/tcp-transport.ts';
@@ -45,6 +45,7 @@ import { createHttpServer } from '../server/http/server.ts';
 import { writePiece } from '../server/redis/keys/write-piece.ts';
 import { RedisServer } from '../server/redis/server.ts';
 import { SupervisedProcess } from '../server/serving/supervised-process.ts';
+import { hasJoinMarker, removeJoinMarker } from '../storage/join-marker.ts';
 import { openStoreFolder, withFolderErrors } from '../storage/store-folder.ts';
 import { createNode, type Node } from './node.ts';
 import { registerNodeMetrics } from './node-metrics.ts';
@@ -82,6 +83,7 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
     probesDisk: true,
     failed: crash,
   });
+  const mustJoin = await hasJoinMarker(own.data);
   const transport = transportOf(config, own, secret, ports);
   let { drainNoticeMs } = config.timeouts;
   let leave: (reason: string) => void = () => {};
@@ -108,6 +110,7 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
       tokenMacs,
       onFatal,
       hasSharedPort: isSupervised(),
+      mustJoin,
       security: secret && transport,
       program: { usage: () => usage.read(), version, secrets: () => authorities?.ids },
     }),
@@ -118,7 +121,13 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
   const { server, machine } = await serveClients({ config, own, node, secret, authorities }, options);
   const statsd = config.statsd && new StatsdOutput({ to: config.statsd, node: id, metrics, logger });
   withFolderErrors(own.data, () => node.start()).catch(onFatal);
-  const readyTimer = announce(node, config, own, logger, () => store.warm());
+  const readyTimer = announce(node, config, own, logger, () => {
+    store.warm();
+    if (mustJoin)
+      removeJoinMarker(own.data).catch((error) =>
+        logger.warn({ error: messageOf(error) }, 'the file `join` stays in the data folder'),
+      );
+  });
   return {
     left,
     isDrained: () => node.api.isDraining,

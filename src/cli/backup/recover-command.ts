@@ -11,6 +11,7 @@ import { loadHashes } from '../../platform/system/hash.ts';
 import { systemClock } from '../../platform/system/system-clock.ts';
 import { systemRandom } from '../../platform/system/system-random.ts';
 import { SurvivingFolder } from '../../replication/recovery/surviving-folder.ts';
+import { JOIN_MARKER } from '../../storage/join-marker.ts';
 import { openStoreFolder, withFolderErrors } from '../../storage/store-folder.ts';
 import { localConfig } from '../cluster-file.ts';
 import { EXIT } from '../exit-codes.ts';
@@ -109,6 +110,7 @@ ${restoredTokensNotice(access, 'recover')}`;
 function nextSteps({ identity, state }: SurvivingFolder, recovery: number): string {
   const others = state.members.filter(({ id }) => id !== identity.node);
   const rest = `Then start ${names(others)}: with their surviving data folders, or with empty ones.
+If no node that created the cluster has its folder, first put an empty file named \`${JOIN_MARKER}\` into each empty folder. Otherwise those nodes create a new, empty cluster.
 ${identity.node} serves a partition once it has resynced with all its other owners. If one will never return:
   quorate catch-up --except ID --url HOST:PORT
 `;

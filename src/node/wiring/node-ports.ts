@@ -37,6 +37,8 @@ export interface NodePorts {
   readonly program?: ProcessPort;
   /** Whether a supervisor listens on the port that the node shares with other processes. Default: no. */
   readonly hasSharedPort?: boolean;
+  /** See `MembershipOptions`. */
+  readonly mustJoin?: boolean;
   readonly metadataLog?: MetadataLogLimits;
   /** The protocol version that the node announces to others. Default: `PROTOCOL_VERSION`. */
   readonly protocol?: number | undefined;

@@ -25,6 +25,7 @@ const INCOMPLETE = 'incomplete';
 const UNCOMMITTED = 'uncommitted';
 /** In the order of their removal: the marks last. */
 const ENTRIES = [STATE, UNCOMMITTED, INCOMPLETE];
+const SET_ASIDE = ['log.old', 'state.old'];
 const TABLE_FILES = ['state.mdb', 'state.mdb-lock'];
 
 type Fill<T> = (states: readonly StateTable[]) => Promise<T>;
@@ -63,7 +64,10 @@ export async function isUnfinished(folder: string): Promise<boolean> {
 /** Errors: FatalError (2), if the folder {@link isUnfinished}. */
 export async function requireFinished(folder: string): Promise<void> {
   if (!(await isUnfinished(folder))) return;
-  const advice = 'run that command again, or empty the folder';
+  // A restore on Kubernetes marks a node's own folder too, and sets its log aside, before it replaces the data.
+  const names = await namesIn(folder);
+  const hasData = names.some((name) => SET_ASIDE.includes(name) || (name === STATE && !names.includes(UNCOMMITTED)));
+  const advice = `run that command again${hasData ? '. Keep the folder, whose data may be the only copy' : ', or empty the folder'}`;
   throw new FatalError(`${folder} is incomplete, because a restore or backup into it has not finished: ${advice}`, 2);
 }
 

@@ -1,6 +1,16 @@
 /** The scripts for Kubernetes, with a stand-in for `kubectl`, and the real program and backups. */
 import { spawnSync } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
@@ -182,8 +192,14 @@ describe('with backups of two nodes', () => {
 
   it('a recovery that is cut short fails', () => {
     setState({ ...STOPPED, isExecCut: true });
-    const stderr = expect.stringContaining('has not reported success');
+    const stderr = expect.stringContaining('was cut short');
     expect(script('recover', 'quorate-1', '--yes')).toMatchObject({ status: 1, stderr });
+  });
+
+  it('a recovery that is not confirmed fails, and marks no folder', () => {
+    const stderr = expect.stringContaining('has not reported success');
+    expect(script('recover', 'quorate-1')).toMatchObject({ status: 1, stderr });
+    expect(existsSync(claim('data-quorate-0', 'quorate-0', 'join'))).toBe(false);
   });
 
   it('a recovery lets a cluster start that has lost the other volume', async () => {
@@ -191,6 +207,28 @@ describe('with backups of two nodes', () => {
     const { status, stderr } = script('recover', 'quorate-1', '--yes');
     expect(status, stderr).toBe(0);
     expect(events()).toEqual(['1', 'wait', '0', 'wait']);
+    expect(readdirSync(claim('data-quorate-0', 'quorate-0'))).toEqual(['join']);
     expect(await restoredValue()).toBe(LATEST);
+  });
+
+  it('a recovery opens the folders without data that a failed restore has closed', async () => {
+    rmSync(claim('data-quorate-0'), { recursive: true });
+    writeFileSync(claim('quorate-backups', LATEST, 'quorate-1', 'state', 'state.mdb'), 'cut short');
+    expect(script('restore', '--overwrite').stderr).toContain('no data of quorate-0, which refuses to start');
+    expect(script('recover', 'quorate-1', '--yes').status).toBe(0);
+    expect(await restoredValue()).toBe(LATEST);
+  });
+
+  it.each(ids)('a recovery changes nothing if a restore has closed the data of %s', (id) => {
+    const inFolder = (...path: string[]) => claim(`data-${id}`, id, ...path);
+    mkdirSync(inFolder('incomplete'));
+    renameSync(inFolder('log'), inFolder('log.old'));
+    const { status, stdout, stderr } = script('recover', 'quorate-1', '--yes');
+    expect([status, stdout]).toEqual([1, '']);
+    expect(stderr).toContain(`has closed the folder ${id}`);
+    const refusal = run('quorate', 'start', '--config', config, '--node', id).stderr;
+    expect(refusal).toContain('may be the only copy');
+    expect(refusal).not.toContain('empty the folder');
+    expect(readdirSync(inFolder())).toEqual(expect.arrayContaining(['incomplete', 'log.old', 'state']));
   });
 });

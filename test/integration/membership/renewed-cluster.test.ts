@@ -1,8 +1,9 @@
 /** A member returns when all nodes that its cluster.yaml or its data folder names have left the cluster. */
 import { beforeEach, expect, it } from 'vitest';
 import { epoch, nodeId } from '../../../src/core/ids.ts';
+import { GUEST_GRACE_MS } from '../../../src/replication/membership/joining/guest-search.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
-import { memberOf, writeFile } from '../../support/newcomers.ts';
+import { memberOf, nodeIn, writeFile } from '../../support/newcomers.ts';
 import { get, put, valuesOf } from '../../support/requests.ts';
 
 let cluster: InProcessCluster;
@@ -46,14 +47,32 @@ beforeEach(async () => {
 it('is readmitted with an empty folder by the members that connect to it', async () => {
   await replaceOtherFounders();
   await loseFolder();
+  await cluster.pass(GUEST_GRACE_MS - 2000);
+  expect(cluster.node('n2').membership.view).toBeUndefined();
+  await cluster.pass(2000);
   await expectToServe();
+});
+
+it('does not return to these members once another founder of a new cluster has replied', async () => {
+  const founders = ['n2', 'n6', 'n7'].map((id) => {
+    writeFile(cluster, id, []);
+    return nodeIn(cluster.configs.get(id) ?? cluster.config, id);
+  });
+  for (const { id } of founders) cluster.configs.set(id, { ...cluster.config, nodes: founders });
+  await loseFolder();
+  await cluster.pass(5000);
+  await cluster.launch('n6');
+  await cluster.pass(3000);
+  await cluster.crash('n6');
+  await cluster.pass(2 * GUEST_GRACE_MS);
+  expect(cluster.node('n2').membership.view).toBeUndefined();
 });
 
 it('names the missing majority if these members cannot readmit it', async () => {
   await replaceOtherFounders();
   await cluster.crash('n4');
   await loseFolder();
-  await cluster.pass(10_000);
+  await cluster.pass(GUEST_GRACE_MS + 10_000);
   expect(cluster.node('n2').api.notReady()).toContain('no leader');
   await cluster.launch('n4');
   await expectToServe();

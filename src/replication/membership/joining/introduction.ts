@@ -95,6 +95,8 @@ const PROPOSE_MS = 1500;
 export interface IntroductionHandlerDeps {
   readonly self: NodeId;
   readonly config: ClusterConfig;
+  /** See `MembershipOptions`. */
+  readonly mustJoin?: boolean | undefined;
   readonly folder: DataFolder;
   readonly logger: Logger;
   readonly lostFolders: LostFolders;
@@ -125,6 +127,11 @@ async function replyTo(from: NodeId, theirs: Introduction, deps: IntroductionHan
     folder.clusterIdentity.clusterId !== undefined && folder.clusterIdentity.recoveries === undefined;
   if (deps.isWaiting() || hasLostRaftState) return { kind: 'unsure' };
   if (group?.currentState === undefined) {
+    if (deps.mustJoin) {
+      // With the reply `new`, the other founders would create a cluster that includes this node.
+      const { problem, action } = awaitedCluster(deps.self);
+      return { kind: 'unsure', why: problem, action };
+    }
     const known = folder.others.get(from);
     if (known === undefined && theirs.file !== '') folder.others.set(from, theirs.store);
     return { kind: 'new', store: folder.id, file: foundingSettings(config), known, place: own && placementOf(own) };
@@ -139,6 +146,12 @@ async function replyTo(from: NodeId, theirs: Introduction, deps: IntroductionHan
   if (known === undefined || known.state === 'down') return addToWaiting(from, theirs, group, deps);
   return replyToMember(from, theirs, group, deps);
 }
+
+/** Why a node with the join marker is not ready, for an operator. */
+export const awaitedCluster = (node: NodeId) => ({
+  problem: `${node} waits for its cluster, and creates none, because its data folder has the file \`join\``,
+  action: 'Start a member that has its data',
+});
 
 /** Registers the folder of a member if it is the first one, or replaces the one that is lost. Errors: no-leader. */
 async function replyToMember(

@@ -11,9 +11,10 @@
  *    with all data to resync (rule catch-up-after-loss).
  * 2. If the node is not a member of that cluster, it waits until an operator admits it, and takes part from then on.
  * 3. If all voters are new too, and their files agree, they create the cluster. Each records the folders of the others,
- *    so that the loss of one is noticed even before the cluster state names it. A file with `join` never creates one.
+ *    so that the loss of one is noticed even before the cluster state names it. A file with `join` never creates one,
+ *    nor does a folder with the join marker.
  *
- * If none of these nodes knows a cluster, they may all have left it. The node then asks those that have connected to it.
+ * These nodes may all have left the cluster. {@link GuestSearch} decides when to ask those that have connected instead.
  *
  * Creation needs all voters once; after that a majority serves. Nodes that do not vote may be absent. But if one of
  * them knows a cluster, all its voters have lost their folders, and a second cluster in its place would give new writes
@@ -36,7 +37,9 @@ import type { Calls } from '../../../platform/rpc/calls.ts';
 import type { Peers } from '../peers.ts';
 import type { CatchUp } from './catch-up.ts';
 import type { DataFolder, FolderCluster, RaftMember } from './data-folder.ts';
+import { GuestSearch } from './guest-search.ts';
 import {
+  awaitedCluster,
   foundingSettings,
   INTRODUCE,
   type Introduction,
@@ -60,6 +63,8 @@ export interface JoinDeps {
   readonly self: NodeId;
   readonly protocol: number;
   readonly config: ClusterConfig;
+  /** See `MembershipOptions`. */
+  readonly mustJoin?: boolean | undefined;
   readonly store: Pick<Store, 'durable'>;
   readonly folder: DataFolder;
   readonly catchUp: CatchUp;
@@ -96,7 +101,8 @@ export async function joinCluster(deps: JoinDeps): Promise<JoinedCluster | undef
   const voters = listed.slice(0, VOTERS_MAX);
   const own = introductionOf(deps);
   // A folder that has data of a cluster must not create another one.
-  const mayCreate = catchUp.isDone && config.join.length === 0;
+  const mayCreate = catchUp.isDone && config.join.length === 0 && !deps.mustJoin;
+  const search = new GuestSearch(deps);
   /** The folders of this node, and of the voters that are new too. */
   const newFolders = new Map([[self, own.store]]);
   /** Each node may have its zone and weight from its own environment. */
@@ -112,7 +118,8 @@ export async function joinCluster(deps: JoinDeps): Promise<JoinedCluster | undef
     const queried = host === undefined ? peers.ids.filter((id) => !newFolders.has(id)) : [host];
     const replies = await introduceTo(deps, queried, own);
     knowACluster = replies.filter(({ reply }) => (reply?.kind ?? 'new') !== 'new').map(({ node }) => node);
-    if (knowACluster.length === 0) replies.push(...(await repliesOfLaterMembers(deps, own)));
+    const guests = search.guestsToAsk(replies.map(({ reply }) => reply));
+    replies.unshift(...(await repliesOfLaterMembers(deps, guests, own)));
     for (const { node, reply } of replies) {
       if (reply !== undefined) requireAgreement(reply, deps);
       if (reply?.kind !== 'new') continue;
@@ -142,12 +149,12 @@ export async function joinCluster(deps: JoinDeps): Promise<JoinedCluster | undef
   return undefined;
 }
 
-function introductionOf({ self, config, folder }: JoinDeps): Introduction {
+function introductionOf({ self, config, folder, mustJoin }: JoinDeps): Introduction {
   const listed = config.nodes.find(({ id }) => id === self);
   if (listed === undefined) throw new FatalError(`${self} is not in the configuration`, 2);
   const { host, http, rpc } = listed;
   const node = { host, http, rpc, ...placementOf(listed) };
-  return { store: folder.id, file: foundingSettings(config), number: folder.number, node };
+  return { store: folder.id, file: mustJoin ? '' : foundingSettings(config), number: folder.number, node };
 }
 
 /**
@@ -174,8 +181,12 @@ function introduceTo(deps: JoinDeps, nodes: readonly NodeId[], own: Introduction
 }
 
 /** Guests can readmit a member, or say why not. Only cluster.yaml decides which cluster a node creates or waits for. */
-async function repliesOfLaterMembers(deps: JoinDeps, own: Introduction): Promise<readonly PeerReply[]> {
-  const replies = await introduceTo(deps, deps.peers.guests, own);
+async function repliesOfLaterMembers(
+  deps: JoinDeps,
+  guests: readonly NodeId[],
+  own: Introduction,
+): Promise<readonly PeerReply[]> {
+  const replies = await introduceTo(deps, guests, own);
   return replies.filter(({ reply }) => reply?.kind === 'member' || reply?.kind === 'unsure');
 }
 
@@ -260,7 +271,7 @@ function waitAtMember({ self, config, peers, onWaiting }: JoinDeps, replies: rea
 
 /** Why the node cannot join yet, for its status. Undefined if the replies do not tell. */
 function joinProblemIn(
-  { self, config, peers }: JoinDeps,
+  { self, config, peers, mustJoin }: JoinDeps,
   replies: readonly PeerReply[],
   waitingFor: readonly NodeId[],
 ): JoinProblem | undefined {
@@ -271,6 +282,7 @@ function joinProblemIn(
     const problem = `${self} has an empty data folder, and ${node} cannot take it back yet`;
     return { problem, action: `See what \`quorate status --node ${node}\` says` };
   }
+  if (mustJoin && config.join.length === 0) return awaitedCluster(self);
   if (config.join.length > 0) {
     const found = [...config.join, ...peers.ids].map((one) => peers.diagnose(one)).find((one) => one?.isMisconfigured);
     return found && { problem: `${self} has an empty data folder, and reaches no member`, action: found.advice };
@@ -291,13 +303,13 @@ function adviceOn(awaited: readonly NodeId[], peers: Peers): string {
 const running = (id: NodeId): string => `The node ${id} runs: if this lasts, see \`quorate status --node ${id}\``;
 
 function logWaiting(
-  { config, peers, logger }: JoinDeps,
+  { config, peers, logger, mustJoin }: JoinDeps,
   waitingFor: readonly NodeId[],
   knowACluster: readonly NodeId[],
   joinProblem: JoinProblem | undefined,
 ): void {
   const { cluster, join } = config;
-  if (knowACluster.length > 0 && joinProblem !== undefined)
+  if ((knowACluster.length > 0 || mustJoin) && joinProblem !== undefined)
     return logger.warn({ action: joinProblem.action }, `an empty data folder: ${joinProblem.problem}`);
   if (join.length === 0) {
     const message = 'an empty data folder: waiting for the other nodes, to create the cluster or to join it';

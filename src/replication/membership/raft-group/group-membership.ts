@@ -54,6 +54,8 @@ export interface MembershipOptions {
   /** The latest protocol version that this node speaks. */
   readonly protocol: number;
   readonly hasSharedPort?: boolean | undefined;
+  /** Whether the data folder had the join marker at the start: its cluster exists, so no node may create one. */
+  readonly mustJoin?: boolean | undefined;
   readonly onView?: () => void;
   readonly hasHints: () => boolean;
   /** The recent share of one processor core that this process has used. */
