@@ -211,6 +211,12 @@ describe('with backups of two nodes', () => {
     expect(await restoredValue()).toBe(LATEST);
   });
 
+  it('a restore works in the folders that a recovery has marked', async () => {
+    expect(script('recover', 'quorate-1', '--yes').status).toBe(0);
+    expect(script('restore', '--overwrite', '--backup', EARLIER).status).toBe(0);
+    expect(await restoredValue()).toBe(EARLIER);
+  });
+
   it('a recovery opens the folders without data that a failed restore has closed', async () => {
     rmSync(claim('data-quorate-0'), { recursive: true });
     writeFileSync(claim('quorate-backups', LATEST, 'quorate-1', 'state', 'state.mdb'), 'cut short');
