@@ -1,14 +1,15 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest';
-import { containerOf, dot, dots, floor } from '../../../test/support/causality.ts';
+import { containerOf, dot, dots, floor, versionOf } from '../../../test/support/causality.ts';
 import { createCommand, History, n1 } from '../../../test/support/cluster-states.ts';
 import { openTestStore, type TestStore, turn } from '../../../test/support/storage.ts';
-import { encodeContainer } from '../../core/causality/container.ts';
+import { EMPTY_CONTAINER, encodeContainer } from '../../core/causality/container.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS, union } from '../../core/causality/dot-set.ts';
 import { hintedWrites } from '../../core/causality/hinted-writes.ts';
 import type { ClusterState } from '../../core/cluster/cluster-state.ts';
 import { epoch, logIndex, memberNumber, objectKey, type Partition, partition } from '../../core/ids.ts';
 import { StoreError } from '../../platform/contracts/errors.ts';
 import { CatchUp } from '../membership/joining/catch-up.ts';
+import { ExpiryIndex } from '../replica/expiry/expiry-index.ts';
 import { HintStore } from '../replica/hints/hint-store.ts';
 import { examineFolder, WAITS_FOR_STORE } from './examine-folder.ts';
 import { PreviousIncarnations } from './previous-incarnations.ts';
@@ -47,7 +48,8 @@ const keysOf = (at: Partition): number => test.store.scan(at, undefined, 1000).l
 
 /** Returns the number of steps. */
 async function examine(state = stateWith(entries)): Promise<number> {
-  const deps = { self: n1, ...test, hints, catchUp, isStopped: () => isStopped };
+  const replicas = { expiryIndex: new ExpiryIndex(test.store) };
+  const deps = { self: n1, ...test, replicas, hints, catchUp, isStopped: () => isStopped };
   let isOver = false;
   const over = examineFolder(deps, state).finally(() => {
     isOver = true;
@@ -87,6 +89,20 @@ describe('a folder that is put back', () => {
     expect([keysOf(p0), test.store.causalClock(p0)]).toEqual([0, EMPTY_DOTS]);
     expect([keysOf(p1), test.store.causalClock(p1)]).toEqual([1, dots('1.3.1')]);
     expect([catchUp.isPending(p0), catchUp.isPending(p1), catchUp.isUnexamined]).toEqual([true, true, false]);
+  });
+
+  it('removes the entries that the dropped values have in the expiry index, and no others', async () => {
+    const key = objectKey('b', 'expiring');
+    const sibling = { dot: dot('1.3.1'), version: versionOf('v', { expiresMs: 1e12 }) };
+    const container = { siblings: [sibling], context: EMPTY_DOTS };
+    for (const at of [p0, p1]) {
+      test.store.apply(at, key, encodeContainer(container), []);
+      new ExpiryIndex(test.store).changed(at, key, EMPTY_CONTAINER, container);
+    }
+    store(p0, 'lost', '1.3.3');
+    await examine();
+    await again();
+    expect([...new ExpiryIndex(test.store).dueBy(Number.POSITIVE_INFINITY)]).toMatchObject([{ partition: p1, key }]);
   });
 
   it('says once that it waits for a store that is behind', async () => {

@@ -1,19 +1,21 @@
-import { encodeContainer, fill } from '../../core/causality/container.ts';
+import { EMPTY_CONTAINER, encodeContainer, fill } from '../../core/causality/container.ts';
 import type { Dot } from '../../core/causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS } from '../../core/causality/dot-set.ts';
 import { mayHaveStrays, type Retirement } from '../../core/causality/retirement.ts';
 import { bucketsDeletedSince, mayHideDeletedKeys } from '../../core/cluster/bucket-deletion.ts';
 import type { ClusterState } from '../../core/cluster/cluster-state.ts';
 import { bucketOf, type ObjectKey, type Partition, partition as partitionAt } from '../../core/ids.ts';
-import { StoreError } from '../../platform/contracts/errors.ts';
+import { StoreError, tryStore } from '../../platform/contracts/errors.ts';
 import type { Sequence, Store, StoredObject } from '../../platform/contracts/ports.ts';
 import { MembershipView } from '../membership/membership-view.ts';
 import type { RepairDeps } from '../repair/repair-deps.ts';
 import { keyPrefixesOf } from '../replica/deleted-buckets.ts';
 import { decodeStored } from '../replica/partition/record-errors.ts';
+import type { Replicas } from '../replica/replicas.ts';
 import { discardStray } from './previous-incarnations.ts';
 
 export interface FolderDeps extends RepairDeps<'self' | 'store' | 'hints' | 'pacer' | 'logger' | 'catchUp'> {
+  readonly replicas: Pick<Replicas, 'expiryIndex'>;
   readonly isStopped: () => boolean;
 }
 
@@ -82,14 +84,15 @@ function* dropFormerPartitions(deps: FolderDeps, view: MembershipView): Steps {
  * Drops what a backup has of buckets that were deleted since (rule bucket-stays-deleted).
  * Catching up is not enough: it removes only the writes that another owner has seen.
  */
-function* dropDeletedBuckets({ store, hints, catchUp, logger }: FolderDeps, state: ClusterState): Steps {
+function* dropDeletedBuckets(deps: FolderDeps, state: ClusterState): Steps {
+  const { hints, catchUp, logger } = deps;
   const { copiedIn } = catchUp;
   if (copiedIn === undefined) return;
   if (mayHideDeletedKeys(state, copiedIn))
     logger.warn({}, 'the restored backup may bring back keys of deleted buckets');
   for (const [index, since] of copiedIn.partitions.entries())
     for (const prefix of [...bucketsDeletedSince(state, since)].flatMap(keyPrefixesOf))
-      yield* dropKeys(store, partitionAt(index), prefix);
+      yield* dropKeys(deps, partitionAt(index), prefix);
   const deleted = bucketsDeletedSince(state, copiedIn.hints);
   let emptied = 0;
   for (const { target } of hints.totals())
@@ -100,16 +103,25 @@ function* dropDeletedBuckets({ store, hints, catchUp, logger }: FolderDeps, stat
     }
 }
 
-function* dropKeys(store: Store, partition: Partition, prefix: ObjectKey): Steps {
+function* dropKeys(deps: FolderDeps, partition: Partition, prefix: ObjectKey): Steps {
+  const { store } = deps;
   for (let after = prefix; ; yield) {
     const limit = after === prefix ? 1 : KEYS_PER_STEP;
     const found = store.scan(partition, after, limit, STEP_BYTES).filter(({ key }) => key.startsWith(prefix));
     if (found.length === 0) return;
-    for (const { key } of found) {
-      store.apply(partition, key, undefined, []);
-      after = key;
+    for (const one of found) {
+      removeObject(deps, partition, one);
+      after = one.key;
     }
   }
+}
+
+/** Also removes the object's entries from the expiry index, where they would stay for as long as its TTL. */
+function removeObject({ store, replicas }: FolderDeps, partition: Partition, { key, object }: StoredObject): void {
+  const before = tryStore(() => decodeStored(partition, object)) ?? EMPTY_CONTAINER;
+  // The entries go first. After a crash in between, the next start finds the object again.
+  replicas.expiryIndex.changed(partition, key, before, EMPTY_CONTAINER);
+  store.apply(partition, key, undefined, []);
 }
 
 /**
@@ -142,7 +154,7 @@ function* dropStrayWrites(deps: FolderDeps, view: MembershipView): Steps {
 function* clearPartition(deps: FolderDeps, partition: Partition): Steps {
   const { store } = deps;
   for (let found = keysAfter(store, partition); found.length > 0; found = keysAfter(store, partition, found)) {
-    for (const { key } of found) store.apply(partition, key, undefined, []);
+    for (const one of found) removeObject(deps, partition, one);
     yield;
   }
   store.replaceClock(partition, EMPTY_DOTS);
