@@ -15,7 +15,7 @@ import { livingKeys } from './remains.ts';
  *    page is over its limit.
  * 3. No key is shown that nobody has written.
  * 4. A listing that came to the end without a gap has every key with a value that all owners had on disk when it began,
- *    unless that may have been overwritten or deleted by then.
+ *    unless that may have been overwritten or deleted by then, or a disk has silently lost its record meanwhile.
  *
  * What is shown under the keys counts as reads: see `checkReads`.
  */
@@ -24,7 +24,7 @@ export function checkListings(simulation: Simulation): void {
     simulation.tally.judged('listings');
     for (const what of [...unanswered(simulation, listing), ...misplaced(listing), ...unwritten(simulation, listing)])
       report(simulation, listing, what);
-    if (listing.isWhole) for (const what of missing(simulation, listing)) report(simulation, listing, what);
+    if (listing.isWhole) checkWhole(simulation, listing);
   }
 }
 
@@ -57,16 +57,21 @@ function unwritten({ history, clients }: Simulation, { pages }: Listing): readon
   );
 }
 
-function missing({ history }: Simulation, listing: Listing): readonly string[] {
+function checkWhole(simulation: Simulation, listing: Listing): void {
+  const { history, faults } = simulation;
   const listed = new Set(keysOf(listing));
   const endMs = Math.max(...listing.pages.map(({ completedMs = 0 }) => completedMs));
   const isThere = ({ key, name }: WriteEvent): boolean =>
     (history.coverableSince(key).get(name) ?? Number.POSITIVE_INFINITY) > endMs;
-  return listing.held.flatMap((event) => {
+  for (const event of listing.held) {
     const key = keyOf(event.key);
-    if (listed.has(key) || !isWithin(key, listing.bounds) || history.isLost(event) || !isThere(event)) return [];
-    return [`lacks ${key}, under which all owners had #${event.operation}`];
-  });
+    if (listed.has(key) || !isWithin(key, listing.bounds) || history.isLost(event) || !isThere(event)) continue;
+    simulation.violatedUnless(
+      faults.rotting.wasLostBetween(event.key, listing.beganMs, endMs) ? 'a disk lost data silently' : undefined,
+      'listings',
+      `listing #${listing.operation.id} lacks ${key}, under which all owners had #${event.operation}`,
+    );
+  }
 }
 
 function isWithin(key: string, { prefix = '', start = '', end }: Listing['bounds']): boolean {

@@ -233,6 +233,11 @@ export const PRODUCT_FAULTS: readonly NamedRun[] = [
     file: '147126.json.gz',
     failsOn: 'ff98b24c',
   },
+  {
+    name: 'An older data folder dropped a partition that had moved, and kept its entries in the expiry index.',
+    file: '1725610081.json.gz',
+    failsOn: 'ae6c4826',
+  },
 ];
 
 /** Schedules that failed although the product kept its promises. They test the checkers and the simulator. */
@@ -473,5 +478,10 @@ export const FALSE_ALARMS: readonly NamedRun[] = [
     name: 'The checker counted a refused write as ended, although its client retried it after the next write.',
     file: '433074633.json.gz',
     failsOn: 'ff98b24c',
+  },
+  {
+    name: 'A degraded listing lacked a key whose record the only readable owner had silently lost after the listing began.',
+    file: '1725610032.json.gz',
+    failsOn: 'ae6c4826',
   },
 ];

@@ -16,6 +16,7 @@ export interface Listing {
   readonly bounds: KeyBounds;
   readonly limit: number;
   readonly reverse: boolean;
+  readonly beganMs: number;
   /** The values that all owners had on their disks when it began. */
   readonly held: readonly WriteEvent[];
   readonly pages: ListedPage[];
@@ -56,7 +57,17 @@ export class Listings {
   async run(operation: Operation): Promise<void> {
     const { spells = [] } = this.simulation.plan;
     const { bounds, limit, reverse, values } = this.draw(operation.id);
-    const listing: Listing = { operation, bounds, limit, reverse, held: this.held(), pages: [], isWhole: false };
+    const beganMs = this.simulation.world.nowMs;
+    const listing: Listing = {
+      operation,
+      bounds,
+      limit,
+      reverse,
+      beganMs,
+      held: this.held(),
+      pages: [],
+      isWhole: false,
+    };
     this.all.push(listing);
     let cursor: string | undefined;
     let isComplete = true;

@@ -12,6 +12,7 @@ interface Rotten {
   readonly machine: Machine;
   readonly partition: Partition;
   readonly key: ObjectKey;
+  readonly atMs: number;
   /** As the disk has it since. Undefined if nothing is left under its key. */
   readonly record: StateEntry | undefined;
 }
@@ -43,7 +44,8 @@ export class Rotting {
     const { partition, key, entry } = chosen;
     if (loss === 'key') machine.disk.flipKey(entry);
     else if (loss === 'record') machine.disk.vanish(entry);
-    this.rotten.push({ machine, partition, key, record: loss === undefined ? machine.disk.rot(entry) : undefined });
+    const record = loss === undefined ? machine.disk.rot(entry) : undefined;
+    this.rotten.push({ machine, partition, key, atMs: this.simulation.world.nowMs, record });
     this.simulation.say(
       machine.id,
       `its object of ${key} is damaged${loss === undefined ? '' : `: its ${loss} is lost`}`,
@@ -89,6 +91,13 @@ export class Rotting {
   /** Whether an owner's record of the key is damaged. */
   isDamaged(key: ObjectKey): boolean {
     return this.left((one) => one.key === key).length > 0;
+  }
+
+  /** Whether a disk has lost its record of the key in this period, so that a scan finds nothing in its place. */
+  wasLostBetween(key: ObjectKey, fromMs: number, toMs: number): boolean {
+    return this.rotten.some(
+      (one) => one.key === key && one.record === undefined && one.atMs >= fromMs && one.atMs <= toMs,
+    );
   }
 
   /** What is damaged still, for a person; undefined when nothing is. */
