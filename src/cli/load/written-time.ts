@@ -32,9 +32,9 @@ const NAMED_ZONE = new RegExp(String.raw`${KNOWN_NAME}(?![a-z\d])`, 'i');
 /** Elsewhere, the `-05` of a day would pass for an offset. */
 const BEFORE_OFFSET = String.raw`(?:(?<=\d:\d+(?:[.,]\d+)?(?:\s*[AP]M)?)|${KNOWN_NAME})\s*`;
 const OFFSET = String.raw`(?:Z|([+-])([01]?\d|2[0-3])(?::?([0-5]\d))?)(?![a-z\d:])`;
-const NO_ZONE = String.raw`(?:${[...MONTH_NAMES, ...MONTHS].join('|')}|sept|am|pm)\b`;
+const NO_ZONE = String.raw`(?:${[...MONTH_NAMES, ...MONTHS].join('|')}|sept|[ap](?:\.\s?)?m)\b`;
 /** Such as `[Europe/Paris]`, `+08` or `CEST`. */
-const ANY_NAME = String.raw`\s*\[.*\]|\s+[+-]\d{2,4}(?!\d)|(?:\s+(?!${NO_ZONE})[a-z][\w/.:+-]*)+`;
+const ANY_NAME = String.raw`\s*\[.*\]|(?<=\d)\s+[+-]\d{2,4}(?!\d)|(?:\s+(?!${NO_ZONE})[a-z][\w/.:+-]*)+`;
 const OFFSET_ZONE = new RegExp(`${BEFORE_OFFSET}${OFFSET}(?:${ANY_NAME})?`, 'i');
 
 const LENGTH_MAX = 100;
