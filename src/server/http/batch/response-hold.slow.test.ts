@@ -1,6 +1,7 @@
 /** Streamed batches with a `Content-Length`, from clients that cannot read while they send. */
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
+import { setTimeout } from 'node:timers/promises';
 import { afterEach, describe, expect, test } from 'vitest';
 import { connectTo, startHttp, type TestServer } from '../../../../test/support/http-server.ts';
 import { ManualClock } from '../../../../test/support/manual-clock.ts';
@@ -116,6 +117,20 @@ describe('the response to a stream with a length', () => {
     await served(1);
     const drained = http.server.drain(20_000);
     expect(await statuses()).toEqual([204, 200]);
+    await drained;
+    edges.length = 0;
+  });
+
+  test('reaches a client that still sends for long after the node has begun to stop', async () => {
+    const { http, served } = await start({ progressMs: 2500 });
+    // The results exceed the buffers of the network, and the rest of the body takes three times as long as a stall.
+    const rest = Array<string>(75).fill(GET.repeat(100));
+    const { socket, statuses } = open(http, put('v'.repeat(MIB)) + GET.repeat(15), rest.join(''));
+    await served(15);
+    const drained = http.server.drain(20_000);
+    for (const part of rest) await setTimeout(20, socket.write(part));
+    expect(socket.errored).toBeNull();
+    expect(await statuses()).toEqual([204, ...Array(15).fill(200)]);
     await drained;
     edges.length = 0;
   });

@@ -225,12 +225,21 @@ export class Connection {
     if (!this.isClosing) this.progress.resetSilence();
     this.isClosing = true;
     this.adjustReading();
+    if (this.isUploading) this.progress.resetStall();
     const { current } = this;
     const mayStallMs = current?.abortStream === undefined ? DRAIN_STALL_SHARE * this.http.options.limits.progressMs : 0;
     if (this.stalledMs > mayStallMs) this.disconnect();
     else if (this.isAbandoned) this.fail(STOPPING);
     else if (current !== undefined) current.abortStream?.(STOPPING);
     else if (this.phase() === 'next request') this.end();
+  }
+
+  /** Whether the client still sends a body with a length. Most clients read their response only after that. */
+  private get isUploading(): boolean {
+    const { current, progress } = this;
+    return (
+      current?.incoming.complete === false && current.headers.contentLength !== undefined && progress.silentMs === 0
+    );
   }
 
   /** A part of a request has arrived, and nothing follows or is parsed. Streamed batches end by themselves. */

@@ -65,6 +65,10 @@ export class ProgressMonitor {
     return this.socket.bytesRead === this.readBytes ? this.ifLong(this.readIdleMs) : 0;
   }
 
+  resetStall(): void {
+    this.sendIdleMs = 0;
+  }
+
   resetSilence(): void {
     this.readIdleMs = 0;
   }
