@@ -1,19 +1,15 @@
 /** What the manual tells load balancers to do: the health check, and the configuration of nginx. */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
 import { FEED_HEAD_BYTES_MAX } from '../../../src/server/http/http-limits.ts';
-import { freePorts } from '../../../src/testing/free-ports.ts';
 import { eventually } from '../../support/eventually.ts';
 import { send } from '../support/http-request.ts';
+import { hasNginx, startDocumentedNginx } from '../support/nginx.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
-const hasNginx = spawnSync('nginx', ['-v']).status === 0;
-
 let cluster: RealCluster;
-let nginx: ChildProcess | undefined;
 
 beforeEach(async () => {
   cluster = await RealCluster.create({ isProxied: true, timeouts: { drainNotice: '0ms' } });
@@ -21,31 +17,12 @@ beforeEach(async () => {
   await send(cluster.httpPort('n1'), '/v1/kv/b/k?w=all', { method: 'PUT', body: 'v' });
 });
 afterEach(async () => {
-  nginx?.kill('SIGKILL');
   await cluster.remove();
 });
 
 const statusOf = async (port: number, path: string) => (await send(port, path).catch(() => undefined))?.status;
 
-/** Starts nginx with the manual's configuration, changed as the manual says for an unsecured cluster. */
-async function startNginx(): Promise<number> {
-  const [port = 0] = await freePorts(1);
-  const { folder } = cluster;
-  const [, documented = ''] = /```nginx\n(.*?)```/s.exec(readFileSync('docs/install.md', 'utf8')) ?? [];
-  const site = documented
-    .replace(/10\.0\.0\.(\d):8081/g, (_, number) => `127.0.0.1:${cluster.httpPort(`n${number}`)}`)
-    .replace('listen 443 ssl', `listen 127.0.0.1:${port}`)
-    .replace('https://quorate', 'http://quorate')
-    .replace(/^\s*proxy_ssl_.*\n/gm, '');
-  const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((name) => `${name}_temp_path ${folder};`);
-  const file = join(folder, 'nginx.conf');
-  const main = `daemon off; master_process off; pid ${folder}/nginx.pid; events {}`;
-  writeFileSync(file, `${main}\nhttp { access_log off; ${paths.join(' ')}\n${site}}\n`);
-  nginx = spawn('nginx', ['-e', 'stderr', '-p', folder, '-c', file], { stdio: 'ignore' });
-  await eventually(async () => nginx?.exitCode !== null || (await statusOf(port, '/readyz')) === 200);
-  expect(nginx.exitCode).toBeNull();
-  return port;
-}
+const startNginx = (): Promise<number> => startDocumentedNginx(cluster.ids.map((id) => cluster.httpPort(id)));
 
 /** The statuses of the reads that are sent, one after another, until `work` ends. */
 async function readsDuring(port: number, work: Promise<unknown>): Promise<readonly unknown[]> {
