@@ -17,6 +17,10 @@ const MONTHS = MONTH_NAMES.map((name) => name.slice(0, 3));
 const WEEKDAY = /^(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*/i;
 /** As in JavaScript's `GMT+0200 (Central European Summer Time)`, or Go's monotonic clock, `m=+0.25`. */
 const COMMENT = /\s*(?:\([^()]*\)|m=[+-][\d.]+)$/;
+/** The colon between year and hour in the logs of web servers: `01/May/2031:12:00:00`. */
+const LOG_COLON = /(?<=\/\d{4}):(?=\d\d:)/;
+/** As in `12:00 (UTC)`, where it is no comment. */
+const BRACKETED_UTC = /(?<=\d)\s*\((UTC|GMT)\)$/;
 /** ISO 8601 without separators or without minutes, such as `20310501T120000` or `2031-05-01T12`. */
 const SHORT_ISO = /^(\d{4})-?(\d\d)-?(\d\d)T(\d\d)(?:(\d\d)(\d\d)?)?(?=$|[Z +-]|(?<=\d{6})[.,])/i;
 /** JavaScript defines it as midnight in UTC. */
@@ -30,7 +34,7 @@ const ZONES = new Map(
 const KNOWN_NAME = `(?<![a-z])(?:${[...ZONES.keys()].join('|')})`;
 const NAMED_ZONE = new RegExp(String.raw`${KNOWN_NAME}(?![a-z\d])`, 'i');
 /** Elsewhere, the `-05` of a day would pass for an offset. */
-const BEFORE_OFFSET = String.raw`(?:(?<=\d:\d+(?:[.,]\d+)?(?:\s*[AP]M)?)|${KNOWN_NAME})\s*`;
+const BEFORE_OFFSET = String.raw`(?:(?<=\d:\d+(?:[.,]\d+)?(?:\s*[AP]M)?|\d:\d\d \d{4} )|${KNOWN_NAME})\s*`;
 const OFFSET = String.raw`(?:Z|([+-])([01]?\d|2[0-3])(?::?([0-5]\d))?)(?![a-z\d:])`;
 const NO_ZONE = String.raw`(?:${[...MONTH_NAMES, ...MONTHS].join('|')}|sept|[ap](?:\.\s?)?m)\b`;
 /** Such as `[Europe/Paris]`, `+08` or `CEST`. */
@@ -52,7 +56,8 @@ const unset = (text: string): Error =>
 /** Errors: an Error that says why the text is not exactly one time. */
 export function readTime(text: string): WrittenTime {
   if (text.length > LENGTH_MAX) throw new Error(NO_DATE);
-  const bare = text.trim().replace(WEEKDAY, '').replace(COMMENT, '').replace(SHORT_ISO, fullIso);
+  const spaced = text.trim().replace(LOG_COLON, ' ').replace(BRACKETED_UTC, ' $1');
+  const bare = spaced.replace(WEEKDAY, '').replace(COMMENT, '').replace(SHORT_ISO, fullIso);
   const { aheadMinutes, rest } = splitZone(bare);
   const day = dayOf(rest.replace(TIME_OF_DAY, ' '), text);
   const time = timeOfDayIn(rest);
