@@ -3,6 +3,7 @@ import { timestampMs } from '../../../src/core/causality/timestamp.ts';
 import { consistencyOf } from '../../../src/core/cluster/bucket-properties.ts';
 import { bucketOf, type ObjectKey } from '../../../src/core/ids.ts';
 import { lastTimestamp } from '../../../src/core/reduction/reduction.ts';
+import { SKEW_MS_MAX } from '../../../src/replication/membership/failure-detection/peer-clocks.ts';
 import type { Excuse } from '../excuses.ts';
 import type { Simulation } from '../simulation.ts';
 import type { Machine } from '../world/machine.ts';
@@ -45,4 +46,21 @@ export function lacksVote(simulation: Simulation, key: ObjectKey, forMs: number)
       ({ promises, membership }) => timestampMs(promises.floorOf(partition)) > membership.peerClocks.nowMs() + forMs,
     );
   return blocked.length > 0 && blocked.every(({ hlc }) => hlc.isAhead);
+}
+
+/** A node compares its clock with a peer's by 16 heartbeats, which take almost this long. */
+const COMPARISON_MS = 5000;
+
+/**
+ * Lets the nodes compare their clocks again, if the times by which they go are too far apart for each other's ballots.
+ * Simulated clocks drift by up to 5 %, so the samples from before a peer's pause can be wrong by most of a second.
+ */
+export async function awaitCommonTime(simulation: Simulation): Promise<void> {
+  await simulation.until(COMPARISON_MS, () => {
+    const nodes = simulation.members.flatMap(({ node }) => node ?? []);
+    const earliestMs = Math.min(...nodes.map(({ membership }) => membership.peerClocks.nowMs()));
+    return nodes.every(
+      ({ membership, hlc }) => membership.peerClocks.nowMs() + hlc.leadMs - earliestMs < 2 * SKEW_MS_MAX,
+    );
+  });
 }

@@ -484,4 +484,14 @@ export const FALSE_ALARMS: readonly NamedRun[] = [
     file: '1725610032.json.gz',
     failsOn: 'ae6c4826',
   },
+  {
+    name: 'A winner expired while its bucket had left LWW for a moment, and the checker of backups missed that change.',
+    file: '1725610272.json.gz',
+    failsOn: 'ae6c4826',
+  },
+  {
+    name: 'No two clocks agreed, and Redis commands with `w=all` came before the nodes had compared them after a pause.',
+    file: '1725609982.json.gz',
+    failsOn: 'ae6c4826',
+  },
 ];

@@ -162,13 +162,23 @@ export class RestoredData {
   }
 
   /**
-   * A value may have expired, or have been replaced, before its bucket got LWW. Then it has beaten nothing, since until
-   * then "concurrent writes are kept" (docs/guarantees.md).
+   * A value may have expired, or have been replaced, before its bucket got LWW, or got it again. Then it has beaten
+   * nothing, since until then "concurrent writes are kept" (docs/guarantees.md).
    */
   private winsUntil(write: JournalEntry, applied: readonly JournalEntry[]): Timestamp {
     const mayExpire = write.added.some(({ version }) => headOf(version).expiresMs !== undefined);
     const ends = [...(mayExpire ? [write] : []), ...successorsOf(write, applied)];
-    return Math.min(this.lwwUntil(write.key), ...ends.map((one) => this.lwwUntilAt(one))) as Timestamp;
+    const untils = ends.flatMap((one) => [this.lwwUntilAt(one), this.laterEndOfLww(one)]);
+    return Math.min(this.lwwUntil(write.key), ...untils) as Timestamp;
+  }
+
+  /** When the bucket left LWW, if that was committed after the write's epoch. The time may be before the write. */
+  private laterEndOfLww({ key, epoch }: JournalEntry): Timestamp {
+    const { original, cluster } = this.restore;
+    const [before, after] = [original.stateAt(epoch as Epoch), cluster.state].map(
+      (state) => state?.buckets.get(bucketOf(key))?.lastWonUntil,
+    );
+    return after === undefined || after === before ? LWW_FOREVER : after;
   }
 
   /**

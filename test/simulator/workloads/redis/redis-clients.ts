@@ -2,6 +2,7 @@ import { formatDot } from '../../../../src/core/causality/dot.ts';
 import { bucketOf, type ObjectKey, objectKey } from '../../../../src/core/ids.ts';
 import { isPageKey, ownerKeyOf } from '../../../../src/core/pages/page-keys.ts';
 import { expectAllPages, expectNoPages } from '../../checkers/collections.ts';
+import { awaitCommonTime } from '../../checkers/wrong-clocks.ts';
 import type { WriteEvent } from '../../history.ts';
 import type { Simulation } from '../../simulation.ts';
 import type { Minted } from '../../world/observed-store.ts';
@@ -48,6 +49,7 @@ export class RedisClients implements Workload {
     await this.awaitReplies();
     const keys = groups.flatMap(({ group }) => group.keys.map((key) => objectKey(group.bucket, key)));
     await expectAllPages(simulation, keys);
+    if (simulation.areClocksRight) await awaitCommonTime(simulation);
     const failures: string[] = [];
     for (const clients of groups) {
       const { id, type } = clients.group;
