@@ -16,7 +16,7 @@ IN_CLAIM="cd $DATA"'
   folders() { ls | grep -xE "quorate-[0-9]+(\.[0-9]+)?" || true; }
   has_data() { [ -e "$1/state" ] || [ -e "$1/state.old" ] || [ -e "$1/log" ] || [ -e "$1/log.old" ]; }
   is_closed() { [ -e "$1/incomplete" ] && [ ! -e "$1/log" ]; }
-  mark() { mkdir -p "$1"; touch "$1/join"; sync; has_data "$1" || rm -rf "$1/incomplete"; }'
+  mark() { mkdir -p "$1"; : > "$1/join"; sync; has_data "$1" || rm -rf "$1/incomplete"; }'
 
 # require_open ORDINAL: a closed folder with data may belong to either cluster, so only the restore can open it.
 require_open() {
