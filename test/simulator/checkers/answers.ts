@@ -172,7 +172,9 @@ function checkReadExplanation(simulation: Simulation, request: Request, result: 
   if (answered.length < quorum.owners) report(simulation, request, `${answered.length} answers, had ${quorum.owners}`);
   if (standIns.length < quorum.fallbacks)
     report(simulation, request, `${standIns.length} fallbacks, had ${quorum.fallbacks}`);
-  if (quorum.owners >= quorum.required && holders.size < quorum.required)
+  // With zones, the owners that have replied may be in other zones than the one whose quorum has needed a fallback.
+  const mayNeedFallback = quorum.fallbacks > 0 && isByZone(request.operation.level);
+  if (quorum.owners >= quorum.required && !mayNeedFallback && holders.size < quorum.required)
     report(simulation, request, `${holders.size} owners that hold what is shown, of ${quorum.required}`);
 }
 
