@@ -105,7 +105,8 @@ describe('edits in the page', () => {
         await page.evaluate('location.reload()');
         await expect.poll(() => questions).toEqual(['beforeunload']);
         await page.getByRole('status').getByRole('link', { name: 'first' }).click();
-        expect(await value().inputValue()).toBe('typed');
+        // The page shows the other key's form until it has handled the new address.
+        await expect.poll(() => value().inputValue()).toBe('typed');
         await button('Cancel').click();
         await page.reload();
         expect(questions).toHaveLength(1);
