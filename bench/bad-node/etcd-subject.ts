@@ -1,17 +1,18 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { z } from 'zod';
 import { messageOf } from '../../src/platform/contracts/errors.ts';
 import { freePorts } from '../../src/testing/free-ports.ts';
 import { withPriority } from '../../src/testing/server-process.ts';
 import { until } from '../../src/testing/until.ts';
 import { Workspace } from '../../src/testing/workspace.ts';
 import { RELAY_HOST } from '../cluster/relay.ts';
-import { requestText } from '../cluster/request.ts';
 import type { Runner } from '../command/runner.ts';
 import { peerTarget, type Target } from '../command/target.ts';
+import { TIMEOUT_MS } from '../load/measure.ts';
 import { ETCD } from '../stores/etcd.ts';
+import { connectGrpc } from '../stores/grpc.ts';
+import { fieldAt, integerField } from '../stores/protobuf.ts';
 import { PeerLinks } from './peer-links.ts';
 import type { Setup } from './report.ts';
 import type { Needs, Subject } from './subject.ts';
@@ -84,13 +85,12 @@ export async function openEtcd(runner: Runner, program: string, nodes: number, n
 /** Transfers the leadership, and resolves once all members follow `leader`. */
 function elect(leader: Member, members: readonly Member[]): Promise<void> {
   const isElected = async (): Promise<boolean> => {
-    const targetID = (await leader.status())?.header.member_id;
+    const id = (await leader.status())?.id;
     const all = await Promise.all(members.map((member) => member.status()));
-    if (targetID === undefined) return false;
-    if (all.every((status) => status?.leader === targetID)) return true;
-    const current =
-      members[all.findIndex((status) => status !== undefined && status.leader === status.header.member_id)];
-    await current?.post('transfer-leadership', { targetID });
+    if (id === undefined) return false;
+    if (all.every((status) => status?.leader?.equals(id))) return true;
+    const current = members[all.findIndex((status) => status?.leader?.equals(status.id))];
+    await current?.call('MoveLeader', integerField(MOVE_LEADER.targetId, id));
     return false;
   };
   return until(isElected, WITHIN_MS, `${leader.options.name} leads etcd`).catch((cause) => {
@@ -98,8 +98,10 @@ function elect(leader: Member, members: readonly Member[]): Promise<void> {
   });
 }
 
-/** Ids have 64 bits, and are decimal strings. `leader` is absent during an election. */
-const Status = z.object({ header: z.object({ member_id: z.string() }), leader: z.string().optional() });
+/** Field numbers of etcd's `rpc.proto`. */
+const STATUS_RESPONSE = { header: 1, leader: 4 };
+const HEADER = { memberId: 2 };
+const MOVE_LEADER = { targetId: 1 };
 
 interface MemberOptions {
   readonly program: string;
@@ -172,15 +174,17 @@ class Member {
     if (this.child?.kill('SIGKILL')) await once(this.child, 'exit');
   }
 
-  /** Undefined if it does not respond with one. */
-  async status(): Promise<z.infer<typeof Status> | undefined> {
-    return Status.safeParse(await this.post('status', {})).data;
+  /** Undefined if it does not respond. `leader` is undefined during an election. */
+  async status(): Promise<{ readonly id: Buffer; readonly leader: Buffer | undefined } | undefined> {
+    const response = await this.call('Status', '');
+    const id = response && fieldAt(response, STATUS_RESPONSE.header, HEADER.memberId);
+    return response && id && { id, leader: fieldAt(response, STATUS_RESPONSE.leader) };
   }
 
   /** Calls the maintenance API. Undefined if that fails: callers poll. */
-  post(call: string, body: object): Promise<unknown> {
-    return requestText(`${this.url}/v3/maintenance/${call}`, JSON.stringify(body))
-      .then(JSON.parse)
-      .catch(() => undefined);
+  async call(method: string, message: string): Promise<Buffer | undefined> {
+    const caller = await connectGrpc(this.url, TIMEOUT_MS).catch(() => undefined);
+    const response = await caller?.call(`/etcdserverpb.Maintenance/${method}`, message).finally(caller.close);
+    return typeof response === 'string' ? undefined : response;
   }
 }

@@ -6,19 +6,18 @@ import { operatorAt } from './operator.ts';
 
 const TIMEOUT_MS = 30_000;
 
-/** Sends a GET, or with a body a POST, on a connection of its own, since nodes come and go. Expects 200. */
-export async function requestText(url: string, body?: string): Promise<string> {
-  const method = body === undefined ? 'GET' : 'POST';
-  const options = { method, agent: false, signal: AbortSignal.timeout(TIMEOUT_MS), ...operatorAt(url) };
+/** Sends a GET on a connection of its own, since nodes come and go. Expects 200. */
+export async function requestText(url: string): Promise<string> {
+  const options = { agent: false, signal: AbortSignal.timeout(TIMEOUT_MS), ...operatorAt(url) };
   try {
     const response = await new Promise<IncomingMessage>((resolve, reject) =>
-      (url.startsWith('https:') ? secureRequest : request)(url, options, resolve).on('error', reject).end(body),
+      (url.startsWith('https:') ? secureRequest : request)(url, options, resolve).on('error', reject).end(),
     );
     if (response.statusCode === 200) return await text(response);
     throw new Error(`${response.statusCode} ${await text(response)}`);
   } catch (cause) {
     const why = options.signal.aborted ? `no response within ${TIMEOUT_MS} ms` : messageOf(cause);
-    throw new Error(`${method} ${url}: ${why}`, { cause });
+    throw new Error(`GET ${url}: ${why}`, { cause });
   }
 }
 

@@ -9,24 +9,26 @@ import { openQuorate } from '../bad-node/quorate-subject.ts';
 import type { Run } from '../bad-node/report.ts';
 import type { Subject } from '../bad-node/subject.ts';
 import { calmTally, setupName } from '../bad-node/text.ts';
-import { VALUE_BYTES } from '../bad-node/traffic.ts';
+import { sendTraffic, VALUE_BYTES } from '../bad-node/traffic.ts';
 import { addLoadOptions } from '../command/options.ts';
 import { orderOf } from '../command/rounds.ts';
-import { estimateS, type Runner, type RunnerOptions, type Side, withRunner } from '../command/runner.ts';
+import { type Runner, type RunnerOptions, type Side, withRunner } from '../command/runner.ts';
 import { jsonOption } from '../command/scenario.ts';
 import type { Target } from '../command/target.ts';
 import { BULK_KEYS, GREEDY_KINDS, type GreedyKind } from '../load/greedy.ts';
-import { GET, PUT } from '../load/operations.ts';
+import { GET, keyName, PUT } from '../load/operations.ts';
+import type { Sample } from '../report/bench-report.ts';
 import { checkMachine } from '../report/machine.ts';
 import { machineText } from '../report/method.ts';
 import { newOrigin } from '../report/origin.ts';
 import { announce } from '../report/progress.ts';
 import { expectWritable, jsonReport } from '../report/report-file.ts';
-import { formatTable } from '../report/table.ts';
+import { count } from '../report/units.ts';
 import { expectValid, tallyOf } from '../report/validity.ts';
 import { measureRow, prepareModest } from '../scenarios/greedy-client.ts';
+import { inBatches } from '../stores/batches.ts';
 import { type EtcdReport, etcdReport } from './report.ts';
-import { summaryTable } from './text.ts';
+import { etcdSummary } from './text.ts';
 
 interface EtcdOptions extends RunnerOptions {
   readonly etcd: string;
@@ -37,23 +39,30 @@ interface EtcdOptions extends RunnerOptions {
 const SETUP = { store: 'quorate', nodes: 3, processes: 1, isThroughClient: false } as const;
 const BAD_NODE = { faults: ['freeze'], ratePerS: 400, nice: 0 } as const;
 const LISTED = 50;
+/** Batches write these disjoint sets of keys in turn, so that concurrent ones do not compete for a key. */
+const BULK_SETS = 10;
+/** Those of the published run: each figure is measured for 21 s. Node.js 24 needs this warm-up to reach its rate. */
+const DEFAULTS = { keys: 10_000, connections: 64, seconds: 7, repetitions: 3, warmupRequests: 25_000 };
+/** At the measured rate, Quorate's code would take a minute to warm up. */
+const WARMUP_PER_S = 2000;
+const GREEDY_WARMUP_S = 2;
 
 export function addEtcd(bench: Command): void {
   const command = bench
     .command('etcd')
-    .description('start etcd too, and compare writes, reads, listings, a frozen node and a greedy client')
+    .description('start etcd too, and compare rates, bulk writes, a frozen node and a greedy client')
     .option('--etcd <program>', 'etcd 3.4 or later', 'etcd')
     .addOption(new Option('--greedy <part>', 'as in overload').choices(GREEDY_KINDS).default('batches'))
     .addOption(jsonOption())
     .action((given: EtcdOptions) => compare({ ...given, keys: Math.max(given.keys, BULK_KEYS), value: VALUE_BYTES }));
-  addLoadOptions(command, { keys: 10_000, connections: 64, seconds: 3, repetitions: 5, warmupRequests: 10_000 });
+  addLoadOptions(command, DEFAULTS);
 }
 
 async function compare(options: EtcdOptions): Promise<void> {
-  const { etcd: program, greedy: greedyKind, seconds, repetitions, json } = options;
+  const { etcd: program, greedy: greedyKind, seconds, json } = options;
   expectEtcd(program);
   await expectWritable(json);
-  announce(estimateS(options, { sides: 20, stores: 2, warmups: 6 }) + 40 + 100 * repetitions);
+  announce(takesS(options));
   const origin = { ...newOrigin(), machine: await checkMachine(tmpdir()), ratePerS: BAD_NODE.ratePerS, seconds };
   const report: EtcdReport = await withRunner(options, async (runner) => {
     const needs = needsOf(BAD_NODE.faults);
@@ -62,13 +71,20 @@ async function compare(options: EtcdOptions): Promise<void> {
     const [leader, follower] = [await withBad('leader'), await withBad('follower')];
     const modest = [await prepareModest(runner, own, options.keys), await prepareModest(runner, leader, options.keys)];
     const rates = await measureRates(runner, [own, leader]);
-    const runs = await measureFrozen(runner, [own, leader, follower]);
-    // This comes last, because etcd keeps every version that the greedy client writes.
+    const runs = await measureFrozen(runner, own, [leader, follower]);
+    // These two come last, because etcd keeps every version that they write.
+    rates.push(await measureBulk(runner, [own, leader]));
     const greedy = await measureModest(runner, greedyKind, modest);
     return etcdReport.parse({ ...origin, rates, runs, greedyKind, greedy });
   });
   if (json !== undefined) await writeFile(json, jsonReport(report));
-  process.stdout.write(`${machineText(report.machine)}\n\n${formatTable(summaryTable(report))}`);
+  process.stdout.write(`${machineText(report.machine)}\n\n${etcdSummary(report)}`);
+}
+
+/** A round has 8 measurements of rates, 6 around freezes and 2 beside a greedy client, and rests between them. */
+function takesS({ seconds, repetitions, warmup, warmupRequests = 0 }: EtcdOptions): number {
+  const warmupS = warmup === undefined ? warmupRequests / 400 : (8 + 3 * repetitions) * warmup;
+  return 30 + warmupS + repetitions * (16 * seconds + 32);
 }
 
 async function measureRates(runner: Runner, targets: readonly Target[]) {
@@ -85,15 +101,38 @@ async function measureRates(runner: Runner, targets: readonly Target[]) {
   return rates;
 }
 
-async function measureFrozen({ options, say }: Runner, subjects: readonly Subject[]): Promise<readonly Run[]> {
-  const { seconds, repetitions, warmup } = options;
+async function measureBulk(runner: Runner, targets: readonly Target[]) {
+  const load = { mix: PUT, workload: `writes in batches of ${count(BULK_KEYS)}`, items: BULK_KEYS, connections: 6 };
+  const sides = targets.map((target): Side => {
+    const format = target.store.name === 'etcd' ? 'a transaction' : 'MessagePack';
+    const store = inBatches(target.store, format, BULK_KEYS, BULK_SETS * BULK_KEYS);
+    let sent = 0;
+    const operate: Side['operate'] = ({ kind }, client) => client.run({ kind, key: keyName(sent++ % BULK_SETS) });
+    return { ...load, target, store, operate };
+  });
+  const series = await runner.run(sides, { turnS: 1 });
+  // Like the rate, failures count keys. A batch fails as a whole.
+  const inKeys = (one: Sample): Sample => {
+    const errors = Object.entries(one.errors).map(([why, batches]) => [why, batches * BULK_KEYS]);
+    return { ...one, errors: Object.fromEntries(errors) };
+  };
+  const found = series.map((one) => ({ ...one, median: inKeys(one.median), repetitions: one.repetitions.map(inKeys) }));
+  expectValid(found.map(tallyOf));
+  return found;
+}
+
+async function measureFrozen(runner: Runner, own: Subject, etcd: readonly Subject[]): Promise<readonly Run[]> {
+  const { options, say } = runner;
+  const { seconds, repetitions, warmup, warmupRequests = 0 } = options;
+  const subjects = [own, ...etcd];
   const runs: Run[] = [];
+  say('warm-up of linearizable requests');
+  if (warmup === undefined) await sendTraffic(own.newKinds(), WARMUP_PER_S, warmupRequests / WARMUP_PER_S);
   for (let round = 0; round < repetitions; round++) {
     for (const subject of orderOf(subjects.length, round).flatMap((i) => subjects[i] ?? [])) {
       say(`frozen node, round ${round + 1} of ${repetitions}: ${setupName(subject.setup)}`);
       await subject.recover();
-      // Quorate is warmed until its p99 has settled: its code is cold at first, and partly again after a freeze.
-      const warmupS = warmup ?? (subject.setup.store === 'quorate' ? undefined : subject.restS);
+      const warmupS = warmup ?? subject.restS;
       const run = await measureRun(subject, { ...BAD_NODE, seconds, warmupS, say: () => {} });
       expectValid([calmTally(run)]);
       runs.push(run);
@@ -105,10 +144,11 @@ async function measureFrozen({ options, say }: Runner, subjects: readonly Subjec
 
 async function measureModest(runner: Runner, kind: GreedyKind, sides: readonly Side[]) {
   const found = sides.map((side): { side: Side; rounds: object[] } => ({ side, rounds: [] }));
+  const warmup = { ...runner.options, seconds: Math.min(runner.options.seconds, GREEDY_WARMUP_S) };
   // Round 0 is the warm-up.
   for (let round = 0; round <= runner.options.repetitions; round++) {
     for (const { side, rounds } of orderOf(sides.length, round).flatMap((i) => found[i] ?? [])) {
-      const { modest, greedy } = await measureRow(runner, kind, side, runner.options);
+      const { modest, greedy } = await measureRow(runner, kind, side, round > 0 ? runner.options : warmup);
       if (round > 0) rounds.push({ modest: modest[0]?.median, greedy });
     }
   }

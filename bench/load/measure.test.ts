@@ -7,6 +7,7 @@ import { DEFAULT_HTTP_LIMITS } from '../../src/server/http/http-limits.ts';
 import { createHttpServer } from '../../src/server/http/server.ts';
 import { MemoryNodeApi } from '../../src/testing/memory-node-api.ts';
 import { GENERATORS } from '../report/bench-report.ts';
+import { CONSUL } from '../stores/consul.ts';
 import { ETCD } from '../stores/etcd.ts';
 import { quorate, quorateAt } from '../stores/quorate.ts';
 import { redis } from '../stores/redis.ts';
@@ -75,7 +76,8 @@ describe('a server that answers from memory', () => {
 
 it.each<[string, Partial<Load>]>([
   ['autocannon', {}],
-  ['autocannon', { store: ETCD }],
+  ['autocannon', { store: CONSUL }],
+  ['sessions', { store: ETCD }],
   ['sessions', { valueBytes: 1024 }],
   ['sessions', { generator: 'sessions' }],
   ['sessions', { mix: READ_MODIFY_WRITE }],
@@ -108,8 +110,9 @@ describe.each(GENERATORS)('the counts of %s', (generator) => {
   });
 
   it('have a failure that only the body shows', async () => {
-    const counts = await countsOf((_request, response) => response.end('{}'), { store: ETCD });
-    expect(counts).toEqual({ succeeded: 0, 'not-found': 300 });
+    const scans = { ...GET, read: 0, scan: 1 };
+    const counts = await countsOf((_request, response) => response.end('{"complete":false}'), { mix: scans });
+    expect(counts).toEqual({ succeeded: 0, incomplete: 300 });
   });
 });
 

@@ -77,7 +77,7 @@ export function notesOn(report: Pick<BenchReport, 'targets' | 'series' | 'costs'
   const notes: readonly (readonly [boolean, string])[] = [
     [
       targets.some(({ store }) => store === 'etcd'),
-      'etcd is driven through its JSON gateway: over HTTP, with keys and values in base64, which is slower than its own gRPC.',
+      'etcd is driven through gRPC. As in its own client, all sessions share one connection to each member.',
     ],
     [
       series.some(({ isRingAware }) => isRingAware),

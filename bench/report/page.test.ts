@@ -83,11 +83,11 @@ describe('the page of a report', () => {
   it('says how it was measured, and what is unfair about it', () => {
     const method = chapterOf(FULL, 'method');
     expect(method).toContain('Each measurement was made 1 to 3 times, for 30 s, after a warm-up of 2 s.');
-    for (const words of ['JSON gateway', 'Quorate keeps both as siblings', 'up to 1 ms', 'warm page cache'])
+    for (const words of ['through gRPC', 'Quorate keeps both as siblings', 'up to 1 ms', 'warm page cache'])
       expect(method).toContain(words);
     const other = chapterOf(htmlReport(aReport({ warmupS: 0 })), 'method');
     expect(other).toContain('Each measurement was made 3 times, for 30 s, without a warm-up.');
-    expect(markupOf(other)).not.toMatch(/JSON gateway|siblings|up to 1 ms|warm page cache/);
+    expect(markupOf(other)).not.toMatch(/through gRPC|siblings|up to 1 ms|warm page cache/);
   });
 
   it('takes what comes from outside for text', () => {

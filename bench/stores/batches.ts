@@ -1,10 +1,11 @@
 import { pack } from 'msgpackr';
-import { putOf, rangeOf } from './etcd.ts';
+import { openTransactions } from './etcd.ts';
 import { openHttpSession } from './http.ts';
 import { BUCKET } from './quorate.ts';
-import type { HttpDialect, HttpRequest, Store, Value, Way } from './store.ts';
+import { type HttpDialect, type HttpRequest, ITEM_FAILED, type Store, type Value, type Way } from './store.ts';
 
-export type BatchFormat = keyof typeof FORMATS;
+/** Transactions are etcd's batches. */
+export type BatchFormat = keyof typeof FORMATS | 'a transaction';
 
 interface Item {
   readonly op: 'get' | 'put';
@@ -14,10 +15,9 @@ interface Item {
 
 const batchPath = ({ parameter }: Way): string => `/v1/batch/${BUCKET}?${parameter}`;
 
-/** Where a batch goes, how it is written, and the bytes that each item's success has in the answer. */
+/** How a batch is written, and the bytes that each item's success has in the answer. */
 const FORMATS = {
   JSON: {
-    path: batchPath,
     type: 'application/json',
     body: (items: readonly Item[]): Buffer => {
       const texts = items.map(({ op, key, value }) => {
@@ -30,25 +30,11 @@ const FORMATS = {
     written: Buffer.from('"status":204'),
   },
   MessagePack: {
-    path: batchPath,
     type: 'application/msgpack',
     body: (items: readonly Item[]): Buffer =>
       pack({ items: items.map(({ op, key, value }) => (value ? { op, key, value: value.bytes } : { op, key })) }),
     read: Buffer.concat([pack('status'), pack(200)]),
     written: Buffer.concat([pack('status'), pack(204)]),
-  },
-  /** Of etcd, which refuses one that writes a key twice, or has more than its `--max-txn-ops`. */
-  'a transaction': {
-    path: () => '/v3/kv/txn',
-    type: 'application/json',
-    body: (items: readonly Item[], way: Way): Buffer => {
-      const operations = items.map(({ key, value }) =>
-        value === undefined ? `{"request_range":${rangeOf(key, way)}}` : `{"request_put":${putOf(key, value)}}`,
-      );
-      return Buffer.from(`{"success":[${operations.join()}]}`, 'latin1');
-    },
-    read: Buffer.from('"kvs"'),
-    written: Buffer.from('"response_put"'),
   },
 } as const;
 
@@ -60,10 +46,14 @@ export function batchKeys(key: string, size: number, keys: number): readonly str
 
 /** The same store, asked for `size` keys in each request. */
 export function inBatches(store: Store, format: BatchFormat, size: number, keys: number): Store {
-  const { path, type, body, read, written } = FORMATS[format];
+  if (format === 'a transaction') {
+    const keysOf = (key: string) => batchKeys(key, size, keys);
+    return { ...store, open: (address, options) => openTransactions(address, options, keysOf) };
+  }
+  const { type, body, read, written } = FORMATS[format];
   const request = (key: string, way: Way, item: (key: string) => Item): HttpRequest => {
     const items = batchKeys(key, size, keys).map(item);
-    return { method: 'POST', path: path(way), headers: { 'Content-Type': type }, body: body(items, way) };
+    return { method: 'POST', path: batchPath(way), headers: { 'Content-Type': type }, body: body(items) };
   };
   const dialect = (nextValue: () => Value): HttpDialect => ({
     read: (key, way) => request(key, way, (one) => ({ op: 'get', key: one })),
@@ -73,7 +63,7 @@ export function inBatches(store: Store, format: BatchFormat, size: number, keys:
     writeAfter: notInBatches,
     failureOf: (step, answer) => {
       if (answer.status !== 200) return `${answer.status}`;
-      return countOf(answer.body, step === 'read' ? read : written) === size ? undefined : 'item failed';
+      return countOf(answer.body, step === 'read' ? read : written) === size ? undefined : ITEM_FAILED;
     },
   });
   return {

@@ -1,7 +1,6 @@
 /** What each store over HTTP is asked, and how its answers are understood, as its documentation has it. */
 import { describe, expect, it } from 'vitest';
 import { CONSUL } from './consul.ts';
-import { ETCD } from './etcd.ts';
 import { quorate, timelineStore } from './quorate.ts';
 import { type HttpAnswer, type HttpDialect, newValue, type Store, type Way } from './store.ts';
 
@@ -78,53 +77,6 @@ describe('a timeline in quorate', () => {
   ])('judges a listing of %i values, complete: %s, as %s', (length, complete, failure) => {
     const items = Array.from({ length }, (_, i) => ({ key: `room-7/${i}`, siblings: [{ value: 'YmFy' }] }));
     expect(dialect.failureOf('scan', answer(200, JSON.stringify({ items, complete })))).toBe(failure);
-  });
-});
-
-describe('etcd', () => {
-  const dialect = dialectOf(ETCD);
-  const [put] = ETCD.writes;
-  if (put === undefined) throw new Error('no way to write');
-  const range =
-    '{"header":{"revision":"9"},"kvs":[{"key":"YmVuY2gvZm9v","create_revision":"2","mod_revision":"7"}],"count":"1"}';
-
-  it.each([
-    ['linearizable range', false],
-    ['serializable range', true],
-  ])('is asked for a %s', (label, serializable) => {
-    const { method, path, body } = dialect.read('foo', wayOf(ETCD.reads, label));
-    expect([method, path, JSON.parse(`${body}`)]).toEqual([
-      'POST',
-      '/v3/kv/range',
-      { key: 'YmVuY2gvZm9v', serializable },
-    ]);
-  });
-
-  it('puts keys and values in base64', () => {
-    const { method, path, body } = dialect.write('foo', value, put);
-    expect([method, path, JSON.parse(`${body}`)]).toEqual([
-      'POST',
-      '/v3/kv/put',
-      { key: 'YmVuY2gvZm9v', value: 'YmFy' },
-    ]);
-  });
-
-  it('writes after a read by a transaction on the revision that was seen', () => {
-    const { path, body } = dialect.writeAfter('foo', value, put, answer(200, range));
-    expect(path).toBe('/v3/kv/txn');
-    expect(JSON.parse(`${body}`)).toEqual({
-      compare: [{ key: 'YmVuY2gvZm9v', target: 'MOD', result: 'EQUAL', mod_revision: '7' }],
-      success: [{ request_put: { key: 'YmVuY2gvZm9v', value: 'YmFy' } }],
-    });
-  });
-
-  it('says in its body what its status does not', () => {
-    expect(dialect.failureOf('read', answer(200, range))).toBeUndefined();
-    expect(dialect.failureOf('read', answer(200, '{"header":{"revision":"9"}}'))).toBe('not-found');
-    expect(dialect.failureOf('write', answer(200, '{"header":{}}'))).toBeUndefined();
-    expect(dialect.failureOf('write-after', answer(200, '{"header":{},"succeeded":true}'))).toBeUndefined();
-    expect(dialect.failureOf('write-after', answer(200, '{"header":{}}'))).toBe('conflict');
-    expect(dialect.failureOf('write', answer(503, '{"error":"etcdserver: request timed out"}'))).toBe('503');
   });
 });
 

@@ -1,58 +1,114 @@
+/** etcd 3.4 and later, through gRPC. The messages and their field numbers are those of its `rpc.proto`. */
 import { z } from 'zod';
 import { requestJson } from '../cluster/request.ts';
-import { isSuccess, openHttpSession } from './http.ts';
-import { CONFLICT, type HttpDialect, NOT_FOUND, type Store, type Value, type Way } from './store.ts';
+import { connectGrpc, type GrpcCaller } from './grpc.ts';
+import { bytesField, fieldAt, fieldsOf, integerField } from './protobuf.ts';
+import {
+  CONFLICT,
+  type Failure,
+  ITEM_FAILED,
+  NOT_FOUND,
+  type Operation,
+  type Session,
+  type SessionOptions,
+  type Store,
+  type Value,
+  type Way,
+} from './store.ts';
 
-/**
- * etcd 3.4 and later over its JSON gateway (etcd.io/docs, "gRPC gateway"): keys and values are base64.
- * Read-modify-write is a transaction that compares the key's mod_revision with the one that was read.
- */
-const DIALECT: HttpDialect = {
-  read: (key, way) => post('range', rangeOf(key, way)),
-  write: (key, value) => post('put', putOf(key, value)),
-  scan(key, limit, { parameter }) {
-    const range = `"key":"${nameOf(key)}","range_end":"${nameOf('\xff')}"`;
-    return post('range', `{${range},"limit":${limit},"serializable":${parameter}}`);
-  },
-  readBeforeWrite: (key, way) => DIALECT.read(key, way),
-  writeAfter(key, value, _way, { body }) {
-    const revision = /"mod_revision":"(\d+)"/.exec(body.toString('latin1'))?.[1] ?? '0';
-    const compare = `{"key":"${nameOf(key)}","target":"MOD","result":"EQUAL","mod_revision":"${revision}"}`;
-    return post('txn', `{"compare":[${compare}],"success":[{"request_put":${putOf(key, value)}}]}`);
-  },
-  /**
-   * What is false or empty is left out of the answer: a transaction that did not take place, and a key that is not
-   * there.
-   */
-  failureOf(step, answer) {
-    if (!isSuccess(answer)) return `${answer.status}`;
-    if ((step === 'read' || step === 'scan') && !answer.body.includes('"kvs"')) return NOT_FOUND;
-    if (step === 'write-after' && !answer.body.includes('"succeeded":true')) return CONFLICT;
-    return undefined;
-  },
-};
+const KV = { range: '/etcdserverpb.KV/Range', put: '/etcdserverpb.KV/Put', txn: '/etcdserverpb.KV/Txn' };
+const RANGE = { key: 1, rangeEnd: 2, limit: 3, serializable: 7 };
+const RANGE_RESPONSE = { kvs: 2 };
+const KEY_VALUE = { modRevision: 3 };
+const PUT = { key: 1, value: 2 };
+const TXN = { compare: 1, success: 2 };
+const TXN_RESPONSE = { succeeded: 2, responses: 3 };
+/** Both `RequestOp` and `ResponseOp`. */
+const OP = { range: 1, put: 2 };
+/** The default result of a comparison is "equal". */
+const COMPARE = { target: 2, key: 3, modRevision: 6 };
+const TARGET_MOD = 2;
+
+/** Keeps the benchmark's keys apart from whatever else the store has. */
+const PREFIX = 'bench/';
 
 export const ETCD: Store = {
   name: 'etcd',
   reads: [
-    { label: 'linearizable range', parameter: 'false', strength: 'quorum' },
-    { label: 'serializable range', parameter: 'true', strength: 'one' },
+    { label: 'linearizable range', parameter: '', strength: 'quorum' },
+    { label: 'serializable range', parameter: integerField(RANGE.serializable, 1), strength: 'one' },
   ],
   writes: [{ label: 'put', parameter: '', strength: 'quorum' }],
-  dialect: DIALECT,
-  open: (address, options) => openHttpSession(address, DIALECT, options),
+  dialect: undefined,
+  hasScans: true,
+  open: (address, options) => openSession(address, options, (caller, operation) => run(caller, operation, options)),
   versionOf: async (address) => Version.parse(await requestJson(`${address}/version`)).etcdserver,
   // It does not tell, and can be told otherwise (--unsafe-no-fsync).
   durabilityOf: async () => 'by default: fsync by a majority',
 };
 
-const post = (what: string, body: string) => ({ method: 'POST', path: `/v3/kv/${what}`, body }) as const;
+/**
+ * Opens a session that reads or writes all `keysOf` an operation's key in one transaction. etcd refuses one that writes
+ * a key twice, or has more operations than its `--max-txn-ops`.
+ */
+export function openTransactions(address: string, options: SessionOptions, keysOf: (key: string) => readonly string[]) {
+  const { read, nextValue } = options;
+  return openSession(address, options, async (caller, { kind, key }) => {
+    const isRead = kind === 'read';
+    const operations = keysOf(key).map((one) =>
+      onSuccess(isRead ? OP.range : OP.put, isRead ? rangeOf(one, read) : putOf(one, nextValue())),
+    );
+    const response = await caller.call(KV.txn, operations.join(''));
+    if (typeof response === 'string') return response;
+    const results = fieldsOf(response, TXN_RESPONSE.responses);
+    const served = isRead ? results.filter((one) => fieldAt(one, OP.range, RANGE_RESPONSE.kvs)) : results;
+    return served.length === operations.length ? undefined : ITEM_FAILED;
+  });
+}
 
-export const rangeOf = (key: string, { parameter }: Way): string =>
-  `{"key":"${nameOf(key)}","serializable":${parameter}}`;
-export const putOf = (key: string, { base64 }: Value): string => `{"key":"${nameOf(key)}","value":"${base64}"}`;
+async function openSession(
+  address: string,
+  { timeoutMs }: SessionOptions,
+  send: (caller: GrpcCaller, operation: Operation) => Promise<Failure | undefined>,
+): Promise<Session> {
+  const caller = await connectGrpc(address, timeoutMs);
+  return {
+    get isOpen() {
+      return caller.isOpen();
+    },
+    run: (operation) => send(caller, operation),
+    close: caller.close,
+  };
+}
 
-/** In base64, and apart from whatever else the store keeps. */
-const nameOf = (key: string): string => Buffer.from(`bench/${key}`, 'latin1').toString('base64');
+/** Read-modify-write is a transaction that compares the key's revision with the one that was read. */
+async function run(caller: GrpcCaller, { kind, key, limit = 1 }: Operation, { read, nextValue }: SessionOptions) {
+  if (kind === 'delete') throw new Error('this store cannot delete');
+  if (kind === 'update' || kind === 'insert') {
+    const response = await caller.call(KV.put, putOf(key, nextValue()));
+    return typeof response === 'string' ? response : undefined;
+  }
+  const extent = kind === 'scan' ? bytesField(RANGE.rangeEnd, `${PREFIX}\xff`) + integerField(RANGE.limit, limit) : '';
+  const range = await caller.call(KV.range, rangeOf(key, read) + extent);
+  if (typeof range === 'string') return range;
+  const revision = fieldAt(range, RANGE_RESPONSE.kvs, KEY_VALUE.modRevision);
+  if (revision === undefined) return NOT_FOUND;
+  if (kind !== 'read-modify-write') return undefined;
+  const response = await caller.call(KV.txn, ifUnchanged(key, revision) + onSuccess(OP.put, putOf(key, nextValue())));
+  if (typeof response === 'string') return response;
+  return fieldAt(response, TXN_RESPONSE.succeeded) === undefined ? CONFLICT : undefined;
+}
+
+const rangeOf = (key: string, { parameter }: Way): string => bytesField(RANGE.key, PREFIX + key) + parameter;
+
+const putOf = (key: string, { bytes }: Value): string =>
+  bytesField(PUT.key, PREFIX + key) + bytesField(PUT.value, bytes.toString('latin1'));
+
+const onSuccess = (op: number, request: string): string => bytesField(TXN.success, bytesField(op, request));
+
+function ifUnchanged(key: string, revision: Buffer): string {
+  const subject = integerField(COMPARE.target, TARGET_MOD) + bytesField(COMPARE.key, PREFIX + key);
+  return bytesField(TXN.compare, subject + integerField(COMPARE.modRevision, revision));
+}
 
 const Version = z.object({ etcdserver: z.string() });

@@ -122,7 +122,7 @@ export class AnswerReader {
 
 /** Undefined: the last chunk is missing. */
 function wholeChunks(received: Buffer): Buffer | undefined {
-  // Behind the last chunk may be trailers, which say nothing here: errors of etcd have them.
+  // Behind the last chunk may be trailers, which say nothing here.
   if (!received.subarray(-EMPTY_LINE.length).equals(EMPTY_LINE)) return undefined;
   const chunks: Buffer[] = [];
   for (let at = 0; at < received.length; ) {

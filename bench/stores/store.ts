@@ -11,8 +11,10 @@ export interface Store {
   readonly reads: readonly Way[];
   /** Strongest first. */
   readonly writes: readonly Way[];
-  /** Undefined where the store is not asked over HTTP. */
+  /** Undefined where the store is not asked over HTTP/1.1. */
   readonly dialect: HttpDialect | undefined;
+  /** Its sessions can scan, although it has no dialect. */
+  readonly hasScans?: true;
   /** Quorate's bucket. */
   readonly bucket?: string;
   /** Its sessions ask whichever member owns the key. */
@@ -30,7 +32,7 @@ export interface Store {
 export interface Way {
   /** As the workload is called: "GET r=2", "linearizable range". */
   readonly label: string;
-  /** What the dialect puts into the request. */
+  /** What a session puts into the request. */
   readonly parameter: string;
   /**
    * What it can be compared with. `quorum`: what a majority holds, or what the leader says for it. `one`: whatever one
@@ -77,7 +79,7 @@ export interface HttpDialect {
 
 export type Step = 'read' | 'scan' | 'write' | 'write-after';
 
-export const canScan = ({ dialect }: Store): boolean => dialect?.scan !== undefined;
+export const canScan = ({ dialect, hasScans }: Store): boolean => hasScans ?? dialect?.scan !== undefined;
 
 export interface HttpRequest {
   readonly method: 'GET' | 'PUT' | 'POST' | 'PATCH' | 'DELETE';
@@ -154,6 +156,8 @@ export const TIMEOUT = 'timeout';
 export const CONNECTION = 'connection';
 export const CONFLICT = 'conflict';
 export const NOT_FOUND = 'not-found';
+/** Of a batch. */
+export const ITEM_FAILED = 'item failed';
 
 /** Whether a read has failed only because there is no value. */
 export const isMiss = (failure: Failure | undefined): boolean => failure === NOT_FOUND || failure === '404';

@@ -70,8 +70,11 @@ describe('a scenario', () => {
   });
 
   it.runIf(hasEtcd)('etcd: has a figure of both stores in every row', { timeout: 300_000 }, async () => {
-    const column = await measure(`etcd ${BRIEF} --warmup 1 --greedy listings`);
-    expect([...column('Quorate'), ...column('etcd')]).toEqual(Array(14).fill(expect.stringMatching(/^\d/)));
+    const { code, stdout, stderr } = await run(`etcd ${BRIEF} --warmup 1 --greedy listings`);
+    expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
+    expect(`${stdout}`.match(/^(.* per second|p99 .*?) +\d.*\).* +\d.*\)/gm)).toHaveLength(9);
+    const generatorTimes = columnsOf(`${stdout}`)('client µs/op, Quorate / etcd');
+    expect(generatorTimes).toEqual(Array(4).fill(expect.stringMatching(/^\d.* \/ \d/)));
   });
 
   it('rejects an option that is not a number', async () => {

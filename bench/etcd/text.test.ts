@@ -1,0 +1,38 @@
+import { readFileSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import { aSample } from '../report/report-builders.ts';
+import { type EtcdReport, etcdReport } from './report.ts';
+import { etcdHeadline, etcdSection } from './text.ts';
+
+const PUBLISHED = etcdReport.parse(JSON.parse(readFileSync('bench/results/etcd.json', 'utf8')));
+
+/** etcd serves 1,000 writes a second, and has a p99 of 100 ms beside the greedy client. */
+function reportWith(operationsPerS: number, p99Ms: number, seconds = 7): EtcdReport {
+  const thrice = <T>(round: T): T[] => [round, round, round];
+  const rate = (operationsPerS: number, clientCpuUs: number) => {
+    const repetitions = thrice(aSample({ operationsPerS, clientCpuUs, serverCpuUs: 200 }));
+    return { workload: 'writes', keys: 1000, connections: 8, repetitions };
+  };
+  const beside = (p99Ms: number) => thrice({ modest: aSample({ p99Ms }), greedy: aSample() });
+  const rates = [[rate(operationsPerS, 21), rate(1000, 19)]] as const;
+  return { ...PUBLISHED, seconds, rates, greedy: [beside(p99Ms), beside(100)] };
+}
+
+it('says where Quorate loses, unless the difference is noise', () => {
+  expect(etcdHeadline(reportWith(700, 200))).toMatch(/reaches 70 % for writes\. .*worse .*beside a greedy client\.$/);
+  expect(etcdHeadline(reportWith(900, 110))).not.toMatch(/slower|beside a greedy client\./);
+});
+
+it('gives a latency with its range, and no ratio', () => {
+  const row = '\n| p99 in ms beside a greedy client | 200 (200–200) | 100 (100–100) |\n';
+  expect(etcdHeadline(reportWith(700, 200))).toContain(row);
+});
+
+it("shows the generator's processor time for both stores", () => {
+  expect(etcdSection(reportWith(700, 200), 'etcd.json')).toContain('| 21 / 19 | 200 / 200 |');
+});
+
+it('warns of figures that were measured too briefly', () => {
+  expect(etcdHeadline(reportWith(700, 200, 6))).toContain('measured for less than 20 s');
+  expect(etcdHeadline(reportWith(700, 200, 7))).not.toContain('measured for less than');
+});

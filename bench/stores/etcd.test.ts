@@ -1,0 +1,74 @@
+/** The bytes that etcd is sent, and what its responses mean. They are written out, so as not to trust the encoder. */
+import { expect, it, onTestFinished } from 'vitest';
+import { inBatches } from './batches.ts';
+import { ETCD } from './etcd.ts';
+import { newValue, type Operation, type Store, type Way, wayOf } from './store.ts';
+import { testGrpcServer } from './test-grpc-server.ts';
+
+const hex = (text: string): string => Buffer.from(text, 'latin1').toString('hex');
+const keyField = (key: string): string => `0a0b${hex(`bench/${key}`)}`;
+const KEY = keyField('key-1');
+const VALUE = `1203${hex('bar')}`;
+const HEADER = '0a021809';
+/** One pair, whose `mod_revision` is 2^62 + 1. */
+const REVISION = '818080808080808040';
+const FOUND = `${HEADER}120a18${REVISION}2001`;
+const [RANGE, PUT, TXN] = ['Range', 'Put', 'Txn'].map((method) => `/etcdserverpb.KV/${method}`);
+
+async function run(
+  store: Store,
+  operation: Operation,
+  responses: (string | number)[],
+  read: Way['strength'] = 'quorum',
+) {
+  const { address, calls } = await testGrpcServer(() => responses.shift());
+  const session = await store.open(address, {
+    read: wayOf(store.reads, read),
+    write: wayOf(store.writes, 'quorum'),
+    nextValue: () => newValue(Buffer.from('bar')),
+    timeoutMs: 20_000,
+  });
+  onTestFinished(session.close);
+  return { failure: await session.run(operation), calls };
+}
+
+const key = 'key-1';
+
+it.each([
+  ['update', 'quorum', PUT, KEY + VALUE],
+  ['read', 'quorum', RANGE, KEY],
+  ['read', 'one', RANGE, `${KEY}3801`],
+  ['scan', 'quorum', RANGE, `${KEY}1207${hex('bench/\xff')}18e807`],
+] as const)('sends a single %s, with reads of %s', async (kind, strength, path, message) => {
+  const found = await run(ETCD, { kind, key, limit: 1000 }, [FOUND], strength);
+  expect(found).toEqual({ failure: undefined, calls: [[path, message]] });
+});
+
+it('writes after a read by a transaction on the revision that was seen', async () => {
+  const { failure, calls } = await run(ETCD, { kind: 'read-modify-write', key }, [FOUND, `${HEADER}1001`]);
+  const compare = `0a1910021a0b${hex('bench/key-1')}30${REVISION}`;
+  expect([failure, calls[1]]).toEqual([undefined, [TXN, `${compare}12141212${KEY}${VALUE}`]]);
+});
+
+it.each([
+  ['read', [HEADER], 'not-found'],
+  ['scan', [HEADER], 'not-found'],
+  ['update', [14], 'grpc-error'],
+  ['read-modify-write', [FOUND, HEADER], 'conflict'],
+  ['read-modify-write', [FOUND, 14], 'grpc-error'],
+] as const)('fails a %s that gets %j with %s', async (kind, responses, failure) => {
+  expect((await run(ETCD, { kind, key }, [...responses])).failure).toBe(failure);
+});
+
+it.each([
+  ['read', (one: string) => `120f0a0d${keyField(one)}`, `1a140a12${FOUND}`, `1a060a04${HEADER}`],
+  ['update', (one: string) => `12141212${keyField(one)}${VALUE}`, `1a061204${HEADER}`, ''],
+] as const)(
+  'sends a batch to %s as a transaction, in which every key must succeed',
+  async (kind, op, served, missed) => {
+    const store = inBatches(ETCD, 'a transaction', 2, 4);
+    const calls = [[TXN, op('key-1') + op('key-3')]];
+    expect(await run(store, { kind, key }, [served + served])).toEqual({ failure: undefined, calls });
+    expect((await run(store, { kind, key }, [served + missed])).failure).toBe('item failed');
+  },
+);
