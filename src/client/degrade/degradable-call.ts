@@ -3,7 +3,7 @@
  *
  * 1. It asks for its usual quorum at every node that may reach it. During an outage, the nodes' views rule out those
  *    that hang or would miss it, so that the call waits for no timeout.
- * 2. Only a missed quorum lowers it, and not while some node is merely overloaded.
+ * 2. Only a missed quorum lowers it, and not while some node is merely overloaded, or refuses its peer as not ready.
  * 3. After an unknown outcome, only a write with an `Idempotency-Key` is sent again, with its age. It lowers its quorum
  *    first at the node that may have stored it, and so has its receipt.
  * 4. A read of a linearizable key from one replica is discarded. A write to one needs a majority, whatever its `w`.
@@ -20,6 +20,7 @@ import type { NodeOrder } from '../routing/node-order.ts';
 import type { NodeView } from './node-views.ts';
 import type { Outage } from './outage.ts';
 import { type AskedQuorum, QuorumNeeds } from './quorum-needs.ts';
+import { isTemporaryFailure } from './temporary-failure.ts';
 
 export interface DegradeDeps {
   readonly order: Pick<NodeOrder, 'urlsFor'>;
@@ -120,12 +121,10 @@ export class DegradableCall implements AskedQuorum {
   }
 
   private async withoutQuorum(lacking: readonly string[]): Promise<AttemptResult> {
-    const overloaded = [...this.failures]
-      .filter(([, one]) => problemIn(one)?.code === 'overloaded')
-      .map(([url]) => url);
-    const degraded = overloaded.length === 0 ? await this.lower(lacking) : undefined;
+    const recovering = [...this.failures].filter(([, one]) => isTemporaryFailure(problemIn(one))).map(([url]) => url);
+    const degraded = recovering.length === 0 ? await this.lower(lacking) : undefined;
     if (degraded !== undefined) return degraded;
-    const latest = await this.attempt({ urls: overloaded.length > 0 ? overloaded : lacking });
+    const latest = await this.attempt({ urls: recovering.length > 0 ? recovering : lacking });
     return this.result ?? latest;
   }
 

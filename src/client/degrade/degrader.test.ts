@@ -9,6 +9,10 @@ import {
   problem,
   type RecordedRequest,
 } from '../../../test/support/canned-server.ts';
+import { messageOf } from '../../platform/contracts/errors.ts';
+import { CATCHING_UP, NO_INCARNATION } from '../../replication/membership/serving-state.ts';
+import { noActorYet } from '../../replication/replica/partition/key-facts.ts';
+import { checkBackpressure } from '../../replication/replica/preconditions.ts';
 import type { ClientOptions } from '../call-options.ts';
 import { QuorateClient } from '../quorate-client.ts';
 
@@ -124,6 +128,34 @@ describe('the quorum stays', () => {
     const { client, log } = await start([REFUSED]);
     await expect(client.create('b', 'k', 'v', DEGRADE)).rejects.toMatchObject({ code: 'quorum-impossible' });
     expect(new Set(log)).toEqual(new Set(['0 usual']));
+  });
+});
+
+describe('a quorum that was missed because of a peer', () => {
+  const missedFor = (reason: string): CannedAnswer => {
+    const failed = [
+      { node: 'n2', reason: 'down' },
+      { node: 'n3', reason },
+    ];
+    return problem(503, 'quorum-impossible', 'Quorum impossible', '1 of 2', { outcome: 'not_applied', failed });
+  };
+
+  // The reasons come from the server's code, so that a new wording fails here.
+  it.each<readonly [string, () => unknown]>([
+    ['is overloaded', () => checkBackpressure({ isBehind: true })],
+    ['has no incarnation', () => NO_INCARNATION],
+    ['has just started', noActorYet],
+    ['is catching up', () => `this node ${CATCHING_UP}`],
+  ])('stays if the peer %s', async (_name, refuse) => {
+    const reason = await Promise.resolve().then(refuse).then(messageOf, messageOf);
+    const { client, log } = await start([REFUSED, missedFor(reason)]);
+    await expect(client.put('b', 'k', 'v', DEGRADE)).rejects.toThrow(reason);
+    expect(log.filter((line) => line.includes('w=1'))).toEqual([]);
+  });
+
+  it.each(['suspect', 'timeout', 'too few owners are reachable'])('is lowered for the reason "%s"', async (reason) => {
+    const { client } = await start([missedFor(reason)]);
+    expect((await client.put('b', 'k', 'v', DEGRADE)).facts.degraded).toBe(true);
   });
 });
 
