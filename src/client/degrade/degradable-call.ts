@@ -92,14 +92,15 @@ export class DegradableCall implements AskedQuorum {
     const problem = problemIn(latest);
     if (problem === undefined) return false;
     const { outage } = this.deps;
+    const hasNodeFailed = NODE_FAILED.has(problem.code) || (problem.problem.status ?? 0) >= 500;
     if (isMiss(latest)) {
       outage.missed(isUnknown(latest) ? latest.url : undefined);
       this.failures.set(latest.url, latest);
       const [view, { required }] = [await this.inTime(outage.views.at(latest.url)), problem.problem];
       if (typeof view === 'object' && required !== undefined) await this.needs.learn(this, view, required);
-    } else if (asked !== undefined && NODE_FAILED.has(problem.code)) this.failures.set(asked, latest);
+    } else if (asked !== undefined && hasNodeFailed) this.failures.set(asked, latest);
     // The error of a node that has died with the write hides that of a later node, which may have missed the quorum.
-    else if (!isFirst || problem.code !== 'no-answer' || !isUnknown(latest)) return false;
+    else if (!isFirst || !hasNodeFailed || !isUnknown(latest)) return false;
     this.isSurveying = true;
     return !isUnknown(latest) || this.call.hasIdempotencyKey === true;
   }

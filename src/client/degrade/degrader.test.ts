@@ -24,6 +24,7 @@ const REFUSED = problem(503, 'quorum-impossible', 'Quorum impossible', '1 of 2',
 const UNKNOWN = problem(504, 'quorum-not-met', 'Quorum not met', '1 of 2', { outcome: 'unknown' });
 const NOT_READY = problem(503, 'not-ready', 'Not ready', 'starting', { outcome: 'not_applied' });
 const OVERLOADED = problem(429, 'overloaded', 'Overloaded', 'full', { outcome: 'not_applied' });
+const BAD_GATEWAY: CannedAnswer = { status: 502, body: 'Bad Gateway' };
 const WRITTEN: CannedAnswer = { status: 204, headers: FACTS };
 const WRITTEN_BY_ONE: CannedAnswer = { status: 204, headers: { ...FACTS, 'quorate-quorum': 'w=1/1; owners=1' } };
 
@@ -106,6 +107,41 @@ describe('a write without a key', () => {
     expect(log).toEqual(['0 usual']);
     await client.put('b', 'k', 'v', DEGRADE);
     expect(log).toEqual(['0 usual', '1 usual']);
+  });
+});
+
+describe('a 5xx with another code', () => {
+  const FULL = problem(507, 'disk-full', 'Disk full', 'no space', { outcome: 'not_applied' });
+
+  it.each<readonly [string, readonly CannedAnswer[], ClientOptions]>([
+    ['a keyed write', [REFUSED, BAD_GATEWAY, WRITTEN], { retryWrites: true }],
+    ['a keyed write at its first node', [BAD_GATEWAY, REFUSED, WRITTEN], { retryWrites: true }],
+    ['a write that was not applied', [REFUSED, FULL, WRITTEN], {}],
+  ])('turns %s to the next node', async (_name, usual, options) => {
+    const { client, log } = await start(usual, options);
+    expect((await client.put('b', 'k', 'v', DEGRADE)).facts.degraded).toBeUndefined();
+    expect(log.at(-1)).toBe('2 usual');
+  });
+
+  it('turns a read to the next node', async () => {
+    for (const answer of [REFUSED, BAD_GATEWAY, { status: 200, headers: FACTS, body: 'v' }])
+      servers.push(await CannedServer.start(({ target }) => (target.startsWith('/v1/kv') ? answer : { status: 404 })));
+    const read = await new QuorateClient(servers.map(({ address }) => address)).get('b', 'k', DEGRADE);
+    expect([read.kind, read.facts.degraded]).toEqual(['value', undefined]);
+  });
+
+  it('ends a write without a key, which may have been applied', async () => {
+    const { client, log } = await start([REFUSED, BAD_GATEWAY, WRITTEN], {});
+    await expect(client.put('b', 'k', 'v', DEGRADE)).rejects.toMatchObject({ outcome: 'unknown' });
+    expect(log).toEqual(['0 usual', '1 usual']);
+  });
+
+  it("keeps a write from a proxy that has given it for its node's view", async () => {
+    const { urls, log } = await start([REFUSED]);
+    const proxy = await CannedServer.start(() => BAD_GATEWAY);
+    servers.push(proxy);
+    await new QuorateClient([...urls, proxy.address]).put('b', 'k', 'v', DEGRADE);
+    expect(log).toEqual(['0 usual', '0 r=1&w=1']);
   });
 });
 

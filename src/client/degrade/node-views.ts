@@ -3,7 +3,7 @@ import { memoized } from '../../core/memoized.ts';
 import { getInBackground } from '../http/get-in-background.ts';
 import { SILENCE_MS } from '../requests/attempt.ts';
 import type { HttpNode } from '../requests/http-node.ts';
-import { documentOf, problemOf } from '../requests/response.ts';
+import { documentOf } from '../requests/response.ts';
 import { hasLocalQuorums } from '../routing/zones.ts';
 
 /** What one node sees of the cluster. */
@@ -18,7 +18,7 @@ export interface Reach {
   readonly hasLocalQuorums: boolean;
 }
 
-/** `absent`: the node is down, hangs or is starting. `hidden`: it responds, but not with its view, as a proxy may. */
+/** `absent`: the node is down, hangs or responds with a 5xx. `hidden`: it withholds its view, as a proxy may. */
 export type NodeView = Reach | 'absent' | 'hidden';
 
 /** An older view is fetched again in the background. */
@@ -90,6 +90,6 @@ async function viewOf({ url, connections, probe }: HttpNode): Promise<NodeView> 
       hasLocalQuorums: hasLocalQuorums(cluster),
     };
   } catch {
-    return problemOf(response).code === 'not-ready' ? 'absent' : 'hidden';
+    return response.status >= 500 ? 'absent' : 'hidden';
   }
 }
