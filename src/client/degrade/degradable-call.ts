@@ -79,6 +79,13 @@ export class DegradableCall implements AskedQuorum {
     }
   }
 
+  /** Instead of {@link run}, for a call that has no quorum to lower: it goes where the lowered calls of its key go. */
+  async runAtHome(): Promise<AttemptResult> {
+    this.isSurveying = true;
+    const { lacking } = await this.survey();
+    return this.attempt({ urls: await this.orderOfLowered(lacking), use: undefined });
+  }
+
   private async askOnly(url: string): Promise<AttemptResult> {
     const view = this.views.get(url);
     const isAlone = typeof view === 'object' && view.up.length <= 1;
@@ -144,7 +151,7 @@ export class DegradableCall implements AskedQuorum {
     if (mayBeLinearizable(method, result)) return misses.at(-1);
     const isServed = result.status < 400 || isNotFound(result);
     if (!isServed || !/^[rw]=\d+\/1;/.test(result.headers.get('quorate-quorum') ?? 'r=1/1;')) return result;
-    this.deps.outage.prolong();
+    this.deps.outage.degraded();
     return { ...result, isDegraded: true };
   }
 

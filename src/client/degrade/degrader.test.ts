@@ -195,6 +195,44 @@ describe('a quorum that was missed because of a peer', () => {
   });
 });
 
+describe('a call that asks for one replica', () => {
+  const CALLS: readonly (readonly [string, (client: QuorateClient) => Promise<unknown>])[] = [
+    ['get', (client) => client.get('b', 'k', { ...DEGRADE, r: 1 })],
+    ['put', (client) => client.put('b', 'k', 'v', { ...DEGRADE, w: 'one' })],
+    ['touch', (client) => client.touch('b', 'k', { ...DEGRADE, r: 1, w: 1 })],
+  ];
+
+  /** Makes a put and then the call, and returns the indexes of the nodes that got the call. */
+  async function nodesOf(call: (client: QuorateClient) => Promise<unknown>, usual: readonly CannedAnswer[]) {
+    const asked: number[] = [];
+    for (const [i, answer] of usual.entries()) {
+      const respond = ({ target }: RecordedRequest): CannedAnswer => {
+        if (!target.startsWith('/v1/kv')) return { status: 404 };
+        asked.push(i);
+        if (target.endsWith('other')) return i === 0 ? REFUSED : { status: 200, headers: FACTS };
+        return target.includes('?') ? { status: 200, headers: { ...FACTS, 'quorate-quorum': 'w=1/1;' } } : answer;
+      };
+      servers.push(await CannedServer.start(respond));
+    }
+    const urls = servers.map(({ address }) => address);
+    const client = new QuorateClient(urls, { retryWrites: true });
+    await client.put('b', 'k', 'v', DEGRADE);
+    // A call without the option fails at the first node, which the client then asks last.
+    await client.get('b', 'other').catch(() => undefined);
+    asked.length = 0;
+    await call(client);
+    return asked;
+  }
+
+  it.each(CALLS)('goes to the node of the degraded calls: %s', async (_name, call) => {
+    expect(await nodesOf(call, [UNKNOWN, REFUSED])).toEqual([0]);
+  });
+
+  it.each(CALLS)('avoids a node that is cut off, if no call was degraded: %s', async (_name, call) => {
+    expect(await nodesOf(call, [UNKNOWN, WRITTEN])).toEqual([1]);
+  });
+});
+
 it('with `batch: true`, a later call of the key waits for the lowered write', async () => {
   const { client, writes } = await start([REFUSED], { batch: true });
   await Promise.all([client.put('b', 'k', 'first', DEGRADE), client.put('b', 'k', 'second', { w: 1 })]);

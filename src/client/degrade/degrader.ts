@@ -23,14 +23,21 @@ export class Degrader {
 
   /** `deadlineMs`: that of the call without this option. Errors: those of {@link Transport.send}. */
   async send(call: Call, deadlineMs: number, options: DegradeOptions): Promise<NodeResponse> {
-    const level = call.method === 'GET' ? call.query?.r : call.query?.w;
-    if (call.method !== 'PATCH' && (level === 1 || levelWord(level) === 'one')) return this.deps.send(call, deadlineMs);
+    const isLowest = asksForOne(call);
+    if (isLowest && !this.deps.outage.hasDegraded) return this.deps.send(call, deadlineMs);
     // A node that misses the quorum may use up the call's own timeout.
     const limitMs = call.timeoutMs === undefined ? deadlineMs : deadlineMs * ATTEMPTS_MAX;
     const deadline = new Deadline(Math.min(limitMs, 2 ** 31 - 1), call.signal);
-    const result = await new DegradableCall(this.deps, call, deadline, deadlineMs).run().finally(deadline.end);
+    const degradable = new DegradableCall(this.deps, call, deadline, deadlineMs);
+    const result = await (isLowest ? degradable.runAtHome() : degradable.run()).finally(deadline.end);
     if (result instanceof ClientError) throw result;
     if (result.isDegraded) report(options, factsOf(result));
     return result;
   }
+}
+
+/** A touch has two quorums: it reads before it writes. */
+function asksForOne({ method, query: { r, w } = {} }: Call): boolean {
+  const levels = method === 'GET' ? [r] : method === 'PATCH' ? [r, w] : [w];
+  return levels.every((level) => level === 1 || levelWord(level) === 'one');
 }

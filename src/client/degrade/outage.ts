@@ -10,11 +10,17 @@ export class Outage {
   /** The node at which degraded calls stay, so that they read each other's writes. */
   private home: string | undefined;
   private untilMs = Number.NEGATIVE_INFINITY;
+  private degradedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(readonly views: NodeViews) {}
 
   get isOn(): boolean {
     return performance.now() < this.untilMs;
+  }
+
+  /** Whether a call was degraded lately. If not, the home may be the only node that is cut off. */
+  get hasDegraded(): boolean {
+    return performance.now() < this.degradedUntilMs;
   }
 
   /** A node has missed a quorum. `storedAt`: it may have stored the write all the same. */
@@ -26,7 +32,13 @@ export class Outage {
     this.prolong();
   }
 
-  prolong(): void {
+  /** A call was served with a lowered quorum. */
+  degraded(): void {
+    this.prolong();
+    this.degradedUntilMs = this.untilMs;
+  }
+
+  private prolong(): void {
     this.untilMs = performance.now() + QUIET_MS;
   }
 
