@@ -354,6 +354,7 @@ export function checkConditions(options: object, kind: keyof typeof UNSUPPORTED)
   for (const name of names)
     if (given[name] && !(isResult && RESULT_FIELDS.includes(name)))
       throw badOption(`${name}: expected none, since ${reason}`);
+  if (kind === 'patch' && given.degrade) throw badOption('degrade: expected none, since a patch needs a majority');
   checkDegrade(given);
   if (kind === 'read') return;
   checkBoolean('keepTtl', given.keepTtl);

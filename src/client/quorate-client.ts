@@ -267,7 +267,7 @@ export class QuorateClient extends ClusterAdmin {
   private async sendPatch(bucket: string, key: string, sent: SentPatch, options: PatchOptions): Promise<PatchResult> {
     checkCall(options, 'patch');
     const [target, body] = [targetOf(bucket, key), Buffer.from(patchText(sent))];
-    const call = { ...options, r: undefined, meta: undefined, degrade: false, contentType: PATCH_TYPES[sent.op] };
+    const call = { ...options, r: undefined, meta: undefined, contentType: PATCH_TYPES[sent.op] };
     const send = (name: WriteId) => this.calls.write('PATCH', target, { ...call, ...name }, { body }, true);
     const response = await this.keyOrder.run(bucket, [key], 'exclusive', call, () =>
       writeOnce(send, call.idempotencyKey),

@@ -246,6 +246,10 @@ it.each<readonly [string, (client: QuorateClient) => unknown, RegExp]>([
   ['each_quorum', (client) => client.update('b', 'k', () => 'v', { ...DEGRADE, r: 'each_quorum' }), /beside r: each/],
   ['a batch', (client) => client.batch('b', [], DEGRADE as object), /degrade: expected none/],
   ['an item', (client) => client.batch('b', [{ op: 'get', key: 'k', ...DEGRADE }]), /no option "degrade"/],
+  // @ts-expect-error The type refuses it too.
+  ['a patch', (client) => client.patch('b', 'k', [], { degrade: true }), /degrade: expected none, since a patch/],
+  // @ts-expect-error The type refuses it too.
+  ['a merge', (client) => client.merge('b', 'k', {}, { degrade: true }), /degrade: expected none, since a patch/],
   ['a listing', (client) => client.list('b', DEGRADE as object), /no option "degrade"/],
   ['a whole client', () => new QuorateClient(['a:1'], DEGRADE as object), /no option "degrade"/],
   ['a text', (client) => client.get('b', 'k', { degrade: 'yes' } as object), /degrade: expected true or false/],
