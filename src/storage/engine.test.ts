@@ -172,6 +172,20 @@ describe('group commit', () => {
 });
 
 describe('checkpoints', () => {
+  it.each([
+    [0, CHECKPOINT_DELAY_MS],
+    [0.5, 0.8 * CHECKPOINT_DELAY_MS],
+  ])('begin at a random time, never after the longest delay: a draw of %d gives %d ms', async (drawn, delayMs) => {
+    const { store, clock } = await openTestStore({ random: { next: () => drawn } });
+    const entriesAfter = async (ms: number): Promise<number> => {
+      clock.advance(ms);
+      for (let i = 0; i < 10; i++) await turn();
+      return store.stats().memtableEntries;
+    };
+    await store.durable(store.apply(p1, key('a'), bytes('1'), []), 'flush');
+    expect([await entriesAfter(delayMs - 1), await entriesAfter(1)]).toEqual([1, 0]);
+  });
+
   it('wait for the log to be flushed before they touch the state', async () => {
     const { store, held, clock } = await heldStore();
     store.apply(p1, key('a'), bytes('1'), [dot(1)]);

@@ -32,7 +32,7 @@ import type { WriteAheadLog } from './log/write-ahead-log.ts';
 import type { LogSpace, SpaceMonitor, WatchedStore } from './space-monitor.ts';
 import { storedBytes } from './state/lmdb-file.ts';
 import { boundsAfter, damaged, valueBounds } from './state/state-format.ts';
-import type { StoreSettings } from './store-options.ts';
+import { nextCheckpointDelayMs, type StoreSettings } from './store-options.ts';
 
 /**
  * The store of a node. A change goes to the memtable, where reads see it immediately (`./contents.ts`), and to the
@@ -367,7 +367,7 @@ export class StorageEngine implements Store, WatchedStore {
     const { activeBytes, goneValues } = this.contents;
     const isDue = activeBytes >= limits.checkpointBytes || goneValues >= limits.goneValuesMax;
     if (isDue && !this.repair.isWaiting) this.startCheckpoint();
-    else this.timer ??= clock.after(limits.checkpointDelayMs, () => this.startCheckpoint());
+    else this.timer ??= clock.after(nextCheckpointDelayMs(this.settings), () => this.startCheckpoint());
   }
 
   /** The next checkpoint begins with the repair. It cannot begin within the read that has found the fault. */

@@ -1,5 +1,5 @@
 import type { StoreError } from '../platform/contracts/errors.ts';
-import type { Clock, Compaction, Logger } from '../platform/contracts/ports.ts';
+import type { Clock, Compaction, Logger, Random } from '../platform/contracts/ports.ts';
 import type { Checksum32, LogDevice, PageCache, RebuildableTable } from './devices.ts';
 import type { DiskSpace } from './disk.ts';
 
@@ -13,6 +13,8 @@ export interface StoreOptions {
   /** How often a commit to the state table or a copy of it was tried again. Default: never. */
   readonly commitRetries?: () => number;
   readonly clock: Clock;
+  /** Varies the delay of checkpoints. Default: each has the longest. */
+  readonly random?: Pick<Random, 'next'> | undefined;
   readonly logger: Logger;
   readonly checksum32: Checksum32;
   readonly limits?: Partial<StoreLimits>;
@@ -39,9 +41,9 @@ export interface StoreLimits {
   /** A checkpoint begins when the memtable holds this much, or half of `memtableBytesMax` ... */
   readonly checkpointBytes: number;
   /**
-   * ... or when its first change is this old. The rarer checkpoints are, the more changes of one page reach the state
-   * together: with 3,600 random writes a second to 100,000 keys on three nodes, one in 10 s instead of one in 0.5 s
-   * allowed 1.12x as many writes.
+   * ... or when its first change is this old, at the latest. The rarer checkpoints are, the more changes of one page
+   * reach the state together: with 3,600 random writes a second to 100,000 keys on three nodes, one in 10 s instead of
+   * one in 0.5 s allowed 1.12x as many writes.
    */
   readonly checkpointDelayMs: number;
   /** ... or when this many values of the state are removed: each costs a listing 4 us until then. */
@@ -82,4 +84,15 @@ export function settingsOf(options: StoreOptions): StoreSettings {
   // A small memtable must not be full before its checkpoint is due.
   const checkpointBytes = Math.min(limits.checkpointBytes, limits.memtableBytesMax / 2);
   return { ...options, pageCache: options.pageCache ?? IN_MEMORY, limits: { ...limits, checkpointBytes } };
+}
+
+/** The largest share by which a checkpoint begins early. */
+const CHECKPOINT_JITTER = 0.4;
+
+/**
+ * All replicas get the same first write. With equal delays they would checkpoint together, and a quorum cannot hide
+ * what slows all of them.
+ */
+export function nextCheckpointDelayMs({ limits, random }: StoreSettings): number {
+  return limits.checkpointDelayMs * (1 - CHECKPOINT_JITTER * (random?.next() ?? 0));
 }

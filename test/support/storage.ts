@@ -3,7 +3,7 @@
 import { type Actor, actorOf, type Dot } from '../../src/core/causality/dot.ts';
 import { logIndex, memberNumber, type ObjectKey, objectKey, type Partition, partition } from '../../src/core/ids.ts';
 import type { StoreError } from '../../src/platform/contracts/errors.ts';
-import type { Logger } from '../../src/platform/contracts/ports.ts';
+import type { Logger, Random } from '../../src/platform/contracts/ports.ts';
 import { Pacer } from '../../src/platform/scheduling/pacer.ts';
 import type { PageCache } from '../../src/storage/devices.ts';
 import type { StorageEngine } from '../../src/storage/engine.ts';
@@ -95,6 +95,7 @@ export interface TestStore {
 
 export interface TestStoreOptions {
   readonly pageCache?: PageCache;
+  readonly random?: Pick<Random, 'next'>;
   readonly probesDisk?: boolean;
   readonly log?: MemoryLogDevice;
   readonly state?: MemoryStateTable;
@@ -109,10 +110,10 @@ export async function openTestStore(options: TestStoreOptions = {}): Promise<Tes
   const clock = new ManualClock();
   const logger = new TestLogger();
   const failures: StoreError[] = [];
-  const { limits = {}, probesDisk = false, pageCache } = options;
+  const { limits = {}, probesDisk = false, pageCache, random } = options;
   const failed = (error: StoreError): void => void failures.push(error);
   const disk = options.disk === undefined ? {} : { disk: options.disk };
-  const ports = { log, state, clock, logger, checksum32, pageCache };
+  const ports = { log, state, clock, logger, checksum32, pageCache, random };
   const store = await openStore({ ...ports, failed, limits, probesDisk, ...disk });
   return { store, log, state, clock, pacer: new Pacer(clock), logger, failures };
 }
