@@ -82,7 +82,7 @@ export class PendingCalls<Outcome> {
 
   private all(): readonly PendingCall<Outcome>[] {
     const latest = this.latest.filter((call) => call !== undefined);
-    return [...this.older.values(), ...latest].sort((a, b) => a.id - b.id);
+    return [...this.older.values(), ...latest].sort(byId);
   }
 
   private fail(calls: readonly PendingCall<Outcome>[], outcome: Outcome): void {
@@ -105,16 +105,24 @@ export class PendingCalls<Outcome> {
     this.timer = this.clock.after(delayMs, () => this.sweep());
   }
 
-  /** Sets the next timer first: a call's `done` may add other calls, which set their own if it must be earlier. */
+  /**
+   * Runs every few milliseconds while a peer is frozen, so it copies and sorts only the calls that have expired. It sets
+   * the next timer first: a call's `done` may add other calls, which set their own if it must be earlier.
+   */
   private sweep(): void {
     const now = this.clock.monotonicMs();
-    const calls = this.all();
-    const expired = calls.filter(({ deadlineMs }) => deadlineMs <= now);
-    this.remove(expired);
+    const expired: PendingCall<Outcome>[] = [];
+    let earliestMs = Number.POSITIVE_INFINITY;
+    const visit = (call: PendingCall<Outcome> | undefined): void => {
+      if (call === undefined) return;
+      if (call.deadlineMs <= now) expired.push(call);
+      else earliestMs = Math.min(earliestMs, call.deadlineMs);
+    };
+    this.older.forEach(visit);
+    this.latest.forEach(visit);
+    this.remove(expired.sort(byId));
     this.sweepAtMs = Number.POSITIVE_INFINITY;
-    const waiting = calls.filter(({ deadlineMs }) => deadlineMs > now);
-    if (waiting.length > 0) {
-      const earliestMs = waiting.reduce((atMs, { deadlineMs }) => Math.min(atMs, deadlineMs), Number.POSITIVE_INFINITY);
+    if (earliestMs < Number.POSITIVE_INFINITY) {
       const nextMs = Math.max(earliestMs, now + GRAIN_MS);
       this.sweepAt(nextMs, nextMs - now);
     }
@@ -123,6 +131,8 @@ export class PendingCalls<Outcome> {
     for (const { done } of expired) done(this.timeout);
   }
 }
+
+const byId = (a: { readonly id: number }, b: { readonly id: number }): number => a.id - b.id;
 
 /** Nearly all calls complete before this many others have begun. */
 const LATEST = 4096;

@@ -178,6 +178,22 @@ describe('a strict write', () => {
     expect(keptAt(owner(0))).toEqual([numberOf(owner(2))]);
   });
 
+  it('is sent to a suspected owner, but leaves a hint without waiting for the timeout', async () => {
+    cluster.pause(owner(2));
+    await cluster.pass(1100);
+    const sentTo: string[] = [];
+    cluster.loses = (_, to, message) => {
+      if (requestMethod(message) === METHOD.replicate) sentTo.push(to);
+      return false;
+    };
+    expect(counted(await write(owner(0), { sloppy: false }))).toEqual([2, 0]);
+    expect(sentTo).toContain(owner(2));
+    expect(keptAt(owner(0))).toEqual([numberOf(owner(2))]);
+    cluster.resume(owner(2));
+    await cluster.until(() => cluster.node(owner(0)).hints.count === 0, 'the hint to be delivered');
+    expect(valuesOf(await read(owner(2), { r: 1 }))).toEqual(['v']);
+  });
+
   it('leaves a hint after the timeout for an owner that is not known to be down', async () => {
     cluster.loses = (_, to, message) => to === owner(2) && requestMethod(message) === METHOD.replicate;
     await write(owner(0), { sloppy: false, timeoutMs: 300 });

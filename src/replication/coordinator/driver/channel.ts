@@ -9,6 +9,11 @@ export interface Channel<Message, Reply> {
   /** Learns from the replies of other nodes how long to wait before a hedge. */
   readonly hedge?: HedgeDelay | undefined;
   /**
+   * Whether a request that has ended stops waiting for a suspected node: the message then fails. Otherwise every request
+   * stays in memory until its timeout while a node is frozen, and each garbage collection takes several times as long.
+   */
+  readonly abandonsSuspects?: boolean;
+  /**
    * Handles a message to this node. It calls `listener` once, possibly before it returns, or throws instead. A
    * `Rejection` means that the message had no effect, and that another node may succeed.
    */
@@ -23,7 +28,10 @@ export interface Channel<Message, Reply> {
 }
 
 /** For messages that a request sends only to this node. */
-export type LocalChannel<Message, Reply> = Pick<Channel<Message, Reply>, 'local' | 'hedge' | 'measured'>;
+export type LocalChannel<Message, Reply> = Pick<
+  Channel<Message, Reply>,
+  'local' | 'hedge' | 'abandonsSuspects' | 'measured'
+>;
 
 export type Channels<Message, Reply> = (message: Message) => Channel<Message, Reply> | LocalChannel<Message, Reply>;
 

@@ -9,7 +9,7 @@ import { InvariantViolation } from '../../../core/invariant.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { CallDone, CallOutcome } from '../../../platform/rpc/calls.ts';
 import { Rejection } from '../../../platform/rpc/transport/rejection.ts';
-import { FailureDetector } from '../../membership/failure-detection/failure-detector.ts';
+import { FailureDetector, SUSPECT_AFTER_MS } from '../../membership/failure-detection/failure-detector.ts';
 import type { ReadExplanation } from '../explanation.ts';
 import { MALFORMED } from '../routing/request-plan.ts';
 import { SlowLog } from '../slow-log.ts';
@@ -190,6 +190,20 @@ describe('the messages of a request', () => {
     clock.advance(TIMEOUT_MS);
     expect(waiting.size).toBe(0);
     expect(events.at(-1)).toMatchObject({ kind: 'failure', from: self, mayHaveBegun: false });
+  });
+
+  it.each([
+    [true, { kind: 'failure', from: b, mayHaveBegun: true }],
+    [false, { kind: 'reply', from: b, reply: 8 }],
+  ])('to a suspected node have one outcome after the response, if abandonsSuspects is %s', (abandonsSuspects, last) => {
+    channel = { ...channel, abandonsSuspects };
+    clock.advance(SUSPECT_AFTER_MS + 1);
+    detector.heard(a, clock.monotonicMs(), { mayCoordinate: true });
+    run({ start: () => [send(a), send(a), send(b)], reply: () => (outcomes.length === 0 ? [RESPOND] : []) });
+    expect(kinds()).toBe('start');
+    for (const [i, { done }] of calls.entries()) done(reply(6 + i));
+    expect(events.filter(({ from }) => from === a)).toMatchObject([{ reply: 6 }, { reply: 7 }]);
+    expect(events.filter(({ from }) => from === b)).toMatchObject([last]);
   });
 });
 

@@ -278,8 +278,14 @@ class Driver<Message, Reply, Result, Explained extends Explanation> implements U
   private stop(state: 'ended' | 'aborted'): void {
     this.state = state;
     this.unit?.leave(this.indexInUnit);
-    for (const exchange of this.exchanges)
-      if (exchange.outcome === undefined && exchange.cancel?.() === true) this.failed(exchange, CANCELLED);
+    for (const exchange of this.exchanges) if (exchange.outcome === undefined) this.endIfUnneeded(exchange);
+  }
+
+  private endIfUnneeded(exchange: OpenExchange<Message, Reply>): void {
+    if (exchange.cancel?.() === true) return this.failed(exchange, CANCELLED);
+    if (exchange.channel.abandonsSuspects !== true || !this.deps.hedges.isSuspect(exchange.to, this.nowMs)) return;
+    exchange.abandon();
+    this.failed(exchange, ABANDONED);
   }
 
   private get batchMs(): number {
@@ -302,7 +308,10 @@ class Driver<Message, Reply, Result, Explained extends Explanation> implements U
 }
 
 const CANCELLED: Failure = { reason: 'cancelled', code: undefined, mayHaveBegun: false, error: undefined };
+const ABANDONED: Failure = { reason: 'suspect', code: undefined, mayHaveBegun: true, error: undefined };
 const UNDECODABLE: Failure = { reason: MALFORMED, code: undefined, mayHaveBegun: true, error: undefined };
+
+const NO_DRIVER = { replied() {}, failed() {}, abort() {} };
 
 function failureOf(outcome: Exclude<CallOutcome, { kind: 'reply' }>): Failure {
   const isRefused = outcome.kind === 'refused';
@@ -321,7 +330,7 @@ class OpenExchange<Message, Reply> implements Exchange<Message, Reply>, LocalLis
   cancel: (() => boolean) | undefined;
 
   constructor(
-    private readonly driver: Pick<Driver<Message, Reply, unknown, never>, 'replied' | 'failed' | 'abort'>,
+    private driver: Pick<Driver<Message, Reply, unknown, never>, 'replied' | 'failed' | 'abort'>,
     readonly channel: Channel<Message, Reply> | LocalChannel<Message, Reply>,
     readonly to: NodeId,
     readonly message: Message,
@@ -337,7 +346,13 @@ class OpenExchange<Message, Reply> implements Exchange<Message, Reply>, LocalLis
     }
   }
 
+  /** Ignores the outcome of the call, which then no longer keeps the request in memory. */
+  abandon(): void {
+    this.driver = NO_DRIVER;
+  }
+
   onOutcome(channel: Channel<Message, Reply>, outcome: CallOutcome): void {
+    if (this.driver === NO_DRIVER) return;
     if (outcome.kind !== 'reply') return this.driver.failed(this, failureOf(outcome));
     let reply: Reply;
     try {

@@ -30,7 +30,7 @@ export class Hedges {
 
   constructor(
     private readonly self: NodeId,
-    private readonly detector: Pick<FailureDetector, 'isSteady' | 'peerLateness'>,
+    private readonly detector: Pick<FailureDetector, 'isSteady' | 'seenAs' | 'peerLateness'>,
   ) {}
 
   /** `patienceMs`: how long to wait for a node that is not clearly slow, since it has a batch or a hedge is costly. */
@@ -58,6 +58,10 @@ export class Hedges {
   isSlow(node: NodeId, nowMs: number): boolean {
     const { detector } = this;
     return node !== this.self && (detector.peerLateness.isSlow(node, nowMs) || !detector.isSteady(node, nowMs));
+  }
+
+  isSuspect(node: NodeId, nowMs: number): boolean {
+    return this.detector.seenAs(node, nowMs) === 'suspect';
   }
 
   private isClearlySlow(node: NodeId, nowMs: number): boolean {

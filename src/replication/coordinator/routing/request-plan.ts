@@ -216,7 +216,7 @@ export class RequestPlan {
 
   /** Unreachable owners get theirs first. */
   private assignFallbacks(partition: Partition, missed: readonly Contact[]): readonly Contact[] {
-    if (!this.isSloppy || missed.length === 0) return [];
+    if (!this.isSloppy || missed.length === 0 || this.view.preferenceOf(partition).fallbacks.length === 0) return [];
     const unreachable = missed.filter(isUnreachable);
     const impaired = without(missed, unreachable);
     const fallbacks = this.fallbacks(partition);

@@ -69,6 +69,7 @@ const storeChannel = (deps: RefreshDeps, channels: WriteChannels): ChannelOf<'st
 });
 
 const replicateChannel = (deps: StoreDeps, relay: DeltaRelay): ChannelOf<'replicate'> => ({
+  abandonsSuspects: true,
   local: notToSelf,
   encode: (out, { request }) => writeReplicateRequest(out, request),
   call: (to, body, timeoutMs, done) => deps.batched.replicate.call(to, body, timeoutMs, done),
