@@ -79,11 +79,23 @@ export class DegradableCall implements AskedQuorum {
     }
   }
 
-  /** Instead of {@link run}, for a call that has no quorum to lower: it goes where the lowered calls of its key go. */
+  /**
+   * Instead of {@link run}, for a call that has no quorum to lower. It goes where the other calls of its key go: to a
+   * node that reaches a majority of the owners, else to the node of the lowered ones.
+   */
   async runAtHome(): Promise<AttemptResult> {
     this.isSurveying = true;
     const { lacking } = await this.survey();
-    return this.attempt({ urls: await this.orderOfLowered(lacking), use: undefined });
+    const inOrder = await this.orderOfLowered(lacking);
+    const areAllAlone = [...this.views.values()].every((view) => typeof view !== 'object' || view.up.length <= 1);
+    const owners = areAllAlone ? [] : ((await this.owners()) ?? []);
+    const withMajority = inOrder.filter((url) => this.countReached(url, owners) > owners.length / 2);
+    return this.attempt({ urls: [...new Set([...withMajority, ...inOrder])], use: undefined });
+  }
+
+  private countReached(url: string, nodes: readonly string[]): number {
+    const view = this.views.get(url);
+    return typeof view === 'object' ? nodes.filter((id) => view.up.includes(id)).length : 0;
   }
 
   private async askOnly(url: string): Promise<AttemptResult> {
@@ -160,10 +172,7 @@ export class DegradableCall implements AskedQuorum {
     const present = this.deps.outage.homeFirst([...lacking, ...this.presentUrls]);
     const reaches = [...this.views.values()].filter((view) => typeof view === 'object');
     const owners = reaches.every(({ areAllOwners }) => areAllOwners) ? undefined : await this.owners();
-    const nearOwner = present.filter((url) => {
-      const view = this.views.get(url);
-      return typeof view === 'object' && owners?.some((id) => view.up.includes(id));
-    });
+    const nearOwner = present.filter((url) => this.countReached(url, owners ?? []) > 0);
     return [...new Set([...nearOwner, ...present, ...this.views.keys()])];
   }
 

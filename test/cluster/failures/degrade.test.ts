@@ -175,6 +175,22 @@ it('no call is degraded beside a node that is cut off, and all stay at one node 
   expect(nodes.size).toBe(1);
 });
 
+it('a call for one replica leaves the node of the degraded calls once the others have a majority', async () => {
+  const { cluster, client } = await started();
+  for (const id of cluster.ids) cluster.network.refuse([id], cluster.ids.slice(cluster.ids.indexOf(id) + 1));
+  for (const id of cluster.ids) await untilSees(cluster, id, [id]);
+  const home = (await client.put('carts', 'k', 'a', DEGRADE)).facts.node ?? '';
+  const nodeOfRead = async () => (await client.get('carts', 'k', { ...DEGRADE, r: 1 })).facts.node;
+  expect(await nodeOfRead()).toBe(home);
+
+  const others = cluster.ids.filter((id) => id !== home);
+  cluster.network.heal();
+  cluster.network.refuse([home], others);
+  for (const id of others) await untilSees(cluster, id, others);
+  // After 30 s, the client would leave that node anyway.
+  await expect.poll(nodeOfRead, { timeout: 20_000 }).not.toBe(home);
+});
+
 it('of five nodes with two frozen, only keys of a strict bucket with both as owners are degraded', async () => {
   const { cluster, urls, client } = await started({ nodes: 5 });
   await client.bucket('strict').configure({ sloppy: false });

@@ -29,7 +29,7 @@ import type {
  *   for each owner that is unreachable or fails meanwhile. The client gets its response once enough nodes have the
  *   write durably; with `returnValue`, this node must be one of them (rule reply-after-flush). There is no rollback: a
  *   write that missed its quorum may have been applied, and the response says so (rule honest-outcomes).
- * - `responded`: after the last reply or timeout, this node keeps hints for the owners that still lack the write (rule
+ * - `responded`: after the last reply or failure, this node keeps hints for the owners that still lack the write (rule
  *   hint-for-slow-owner). If a majority of the owners is reached only now, the client's next write gets the shorter
  *   context (rule short-contexts).
  */
