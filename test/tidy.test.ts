@@ -97,6 +97,14 @@ describe('this repository', () => {
     expect(lostPlaces(documents(), (path) => projectFile(path).text)).toEqual([]);
   });
 
+  it('quotes the first test of the write machine in the life of a PUT', () => {
+    const tests = projectFile('src/replication/coordinator/write/write-machine.test.ts').text;
+    const page = projectFile('docs/inside/architecture.md').text;
+    const [, transcript = ''] = /^ {2}it\(.*?\n(.*?)^ {2}\}\);$/ms.exec(tests) ?? [];
+    const [, quoted] = /^## Life of a PUT$.*?^```ts\n(.*?)^```$/ms.exec(page) ?? [];
+    expect(quoted).toBe(transcript.replace(/^ {4}/gm, ''));
+  });
+
   it('keeps earlier releases out of the manual', () => {
     expect(earlierReleaseFindings(documents(), projectFile('CHANGELOG.md'))).toEqual([]);
   });
