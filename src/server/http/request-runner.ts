@@ -37,8 +37,8 @@ function finish(http: HttpContext, ctx: RequestContext): void {
   http.inFlight--;
   http.setAwaitsClient(ctx, false);
   // A quick failure says nothing about how long requests take.
-  if (status >= 200 && status < 400) ctx.grant?.end();
-  else ctx.grant?.release();
+  if (status >= 200 && status < 400) ctx.permit?.end();
+  else ctx.permit?.release();
   ctx.connection.next();
 }
 

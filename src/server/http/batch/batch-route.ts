@@ -110,7 +110,7 @@ async function serveBatch(runner: BatchRunner, format: Format): Promise<void> {
     await waitForDisk(http, ctx, body.length, arrivedMs + waitMsMax - clock.monotonicMs());
   }
   const running = runAll(runner, items, defaultMs + ctx.deadline.extensionSince(arrivedMs, ctx), bytesMax);
-  ctx.grant?.release();
+  ctx.permit?.release();
   const done = await running;
   const failed = done.find((outcome) => outcome.kind === 'failed');
   http.api.slowBulk.noteBatch(bucket, items.length, arrivedMs, failed?.error.code);
@@ -147,7 +147,7 @@ async function parseInTurn(runner: BatchRunner, format: Format, body: Buffer): P
 async function waitForDisk(http: HttpContext, ctx: RequestContext, bytes: number, waitMsMax: number): Promise<void> {
   const mayStart = http.writeThrottle.take(bytes, { waitMsMax });
   if (mayStart === undefined) return;
-  ctx.grant?.release();
+  ctx.permit?.release();
   if (await mayStart) return;
   const details = { outcome: 'not_applied', retryable: true, retryAfterS: 1 } as const;
   throw new StoreError('overloaded', 'batches outpace the disk', details);

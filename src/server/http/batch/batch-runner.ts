@@ -8,7 +8,7 @@ import { jsonValue } from '../../../platform/encoding/json-value.ts';
 import { packDocument } from '../../../platform/encoding/message-pack.ts';
 import type { GetResult, SiblingView, WriteRequest, WriteResult } from '../../../replication/coordinator/api.ts';
 import { costOfBytes, itemsDemand, patchDemand } from '../../serving/admission/demand.ts';
-import type { Grant, Work } from '../../serving/admission/work.ts';
+import type { Permit, Work } from '../../serving/admission/work.ts';
 import { permissionOf } from '../data/key-requests.ts';
 import type { HttpContext } from '../http-context.ts';
 import type { batchParameters } from '../request/query-parameters.ts';
@@ -93,7 +93,7 @@ class RunningItem implements Work {
   private readonly timeoutMs: number;
   private deadlineMs: number;
   private queuedMs = 0;
-  private grant: Grant | undefined;
+  private permit: Permit | undefined;
 
   constructor(
     private readonly runner: BatchRunner,
@@ -120,8 +120,8 @@ class RunningItem implements Work {
     http.admission.schedule(demand, this, placeMs ?? this.queuedMs);
   }
 
-  start(grant: Grant): void {
-    this.grant = grant;
+  start(permit: Permit): void {
+    this.permit = permit;
     const { http, ctx, bucket } = this.runner;
     const fromMs = this.queuedMs + ctx.clientWaitedMs(this.queuedMs);
     this.deadlineMs = Math.min(this.deadlineMs, fromMs + this.timeoutMs);
@@ -186,7 +186,7 @@ class RunningItem implements Work {
     const nowMs = options.clock.monotonicMs();
     const counted = outcome.kind === 'failed' ? outcomeOf(PROBLEMS[outcome.error.code].status) : 'served';
     api.requests.count(this.item.change === undefined ? 'reads' : 'writes', counted, nowMs - this.queuedMs, nowMs);
-    this.grant?.release(costOfBytes(valueBytesOf(outcome)));
+    this.permit?.release(costOfBytes(valueBytesOf(outcome)));
     this.runner.ended(this);
     const value = linearizableValue(outcome);
     if (value?.fencingToken === undefined) return this.done(outcome);

@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Permission } from '../../../core/access/access-rules.ts';
 import type { StoreError } from '../../../platform/contracts/errors.ts';
-import type { Grant } from '../../serving/admission/work.ts';
+import type { Permit } from '../../serving/admission/work.ts';
 import type { AuthState } from '../../serving/guard.ts';
 import type { RequestDeadline } from '../../serving/request-deadline.ts';
 import { credentialsIn, noHeaders, type RequestHeaders } from './request-headers.ts';
@@ -44,7 +44,7 @@ export class RequestContext {
   /** Bytes of the bodies of request and response that count against the node's limit. */
   heldBytes = 0;
   /** Its seats, once it has been admitted. */
-  grant: Grant | undefined;
+  permit: Permit | undefined;
   /** Rejects the body that is being read; undefined if none is. */
   failBody: ((error: StoreError) => void) | undefined;
   /** Why the rest of the body will never arrive, for a route that begins to read it later. */

@@ -2,7 +2,7 @@
 
 import { TIMEOUT_MS_MAX } from '../../../core/timeout.ts';
 import type { Demand } from '../../serving/admission/demand.ts';
-import type { Grant } from '../../serving/admission/work.ts';
+import type { Permit } from '../../serving/admission/work.ts';
 import { outwaitsDefault } from '../../serving/admission/work-kinds.ts';
 import { SMALL_BYTES } from '../../serving/body-budget.ts';
 import type { HttpContext } from '../http-context.ts';
@@ -28,9 +28,9 @@ export function takeTurn(
   demand: Demand,
   timeoutMs: number | undefined,
 ): Promise<void> | undefined {
-  ctx.grant?.release();
-  ctx.grant = http.admission.tryAdmit(demand);
-  return ctx.grant === undefined ? waitForTurn(http, ctx, demand, timeoutMs) : undefined;
+  ctx.permit?.release();
+  ctx.permit = http.admission.tryAdmit(demand);
+  return ctx.permit === undefined ? waitForTurn(http, ctx, demand, timeoutMs) : undefined;
 }
 
 async function waitForTurn(
@@ -42,7 +42,7 @@ async function waitForTurn(
   const defaultMs = defaultTimeoutMs(http, ctx.heldBytes);
   const isExtended = outwaitsDefault(demand.kind);
   const { unseenMs, leftMs } = ctx.deadline.enterQueue(timeoutMs, isExtended);
-  const turn = new Promise<Grant>((start, reject) =>
+  const turn = new Promise<Permit>((start, reject) =>
     http.admission.queueRequest(demand, {
       start,
       reject,
@@ -53,7 +53,7 @@ async function waitForTurn(
       isClientClosed: () => !ctx.socket.readable,
     }),
   );
-  ctx.grant = await http.budget.whileQueued(ctx, turn);
+  ctx.permit = await http.budget.whileQueued(ctx, turn);
   ctx.deadline.leaveQueue(ctx, isExtended);
   if (ctx.socket.destroyed) throw new ClientGone();
   http.recheckPermission(ctx);

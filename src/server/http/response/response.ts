@@ -19,7 +19,7 @@ export function sendBytes(ctx: RequestContext, status: number, headers: FlatHead
   writeHead(ctx, status, headers);
   if (body.length <= ONE_WRITE_BYTES) ctx.outgoing.end(bufferOf(body).toString('latin1'), 'latin1');
   else ctx.outgoing.end(body);
-  ctx.grant?.release(costOfBytes(body.length));
+  ctx.permit?.release(costOfBytes(body.length));
 }
 
 export function sendEmpty(ctx: RequestContext, status: number, headers: FlatHeaders): void {
@@ -39,7 +39,7 @@ export function sendHead(ctx: RequestContext, status: number, headers: FlatHeade
 export function prepareHead(ctx: RequestContext, status: number, headers: FlatHeaders): void {
   ctx.outgoing.shouldKeepAlive &&= ctx.isHttp11;
   writeHead(ctx, status, headers);
-  ctx.grant?.release();
+  ctx.permit?.release();
 }
 
 /** Decides whether the connection stays open, and exposes the response with all its headers to an allowed web page. */

@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import { commandsDemand } from '../../serving/admission/demand.ts';
-import type { Grant } from '../../serving/admission/work.ts';
+import type { Permit } from '../../serving/admission/work.ts';
 import { RequestDeadline } from '../../serving/request-deadline.ts';
 import type { Waiter } from '../blocking/waiter.ts';
 import { CommandRunner, type RunnerDeps } from '../dispatch/command-runner.ts';
@@ -67,7 +67,7 @@ export class Connection {
   /** The deadline of the command that was interpreted last. Commands from one read of the socket share it. */
   private deadline: RequestDeadline;
   /** `needed`: a request has begun, and asks for admission once the commands of the current read are in the queue. */
-  private turn: 'needed' | 'awaited' | 'granted' = 'granted';
+  private turn: 'needed' | 'awaited' | 'admitted' = 'admitted';
   private isPaused = false;
   /** Nothing more is read, and the connection closes after the last reply. */
   private isEnding = false;
@@ -339,7 +339,7 @@ export class Connection {
 
   private begin(): void {
     if (this.turn === 'needed') this.askForTurn();
-    else if (this.turn === 'granted') this.queue.begin();
+    else if (this.turn === 'admitted') this.queue.begin();
   }
 
   /** Adds the next command's slot. The first pending command counts as a request in flight. */
@@ -376,7 +376,7 @@ export class Connection {
   private beginRequest(): void {
     this.deps.service.inFlight++;
     // Commands such as `PING` get their replies while the connection waits. It keeps its place for the next ones.
-    if (this.turn === 'granted') this.turn = 'needed';
+    if (this.turn === 'admitted') this.turn = 'needed';
   }
 
   /** A pipeline can be rejected only here, before its first command. Its commands then take their own seats. */
@@ -391,26 +391,26 @@ export class Connection {
       return this.reject(error);
     }
     const demand = commandsDemand(this.session.bucket, this.queue.waitingKeys);
-    const grant = service.admission.tryAdmit(demand);
-    if (grant !== undefined) return this.admit(grant);
+    const permit = service.admission.tryAdmit(demand);
+    if (permit !== undefined) return this.admit(permit);
     service.admission.queueRequest(demand, {
       timeoutMs: () => undefined,
       defaultTimeoutMs: requestTimeoutMs,
       unseenMs: this.deadline.inSocketMs,
       isClientClosed: () => this.isDisconnected,
-      start: (granted) => this.admit(granted),
+      start: (given) => this.admit(given),
       reject: (error) => this.reject(error),
     });
   }
 
-  private admit(grant: Grant): void {
-    this.turn = 'granted';
-    grant.release();
+  private admit(permit: Permit): void {
+    this.turn = 'admitted';
+    permit.release();
     this.begin();
   }
 
   private reject(error: StoreError): void {
-    this.turn = 'granted';
+    this.turn = 'admitted';
     this.queue.reject(error);
     this.begin();
   }

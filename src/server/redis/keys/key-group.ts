@@ -2,7 +2,7 @@ import type { RequestOutcome } from '../../../admin/request-history.ts';
 import { type ErrorCode, StoreError } from '../../../platform/contracts/errors.ts';
 import type { GetResult, SiblingView, WriteRequest, WriteResult } from '../../../replication/coordinator/api.ts';
 import { costOfBytes, costOfScript, itemsDemand } from '../../serving/admission/demand.ts';
-import type { Grant, Work } from '../../serving/admission/work.ts';
+import type { Permit, Work } from '../../serving/admission/work.ts';
 import type { RequestDeadline } from '../../serving/request-deadline.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';
 import type { KeyCommand } from '../commands/command.ts';
@@ -52,7 +52,7 @@ export class KeyGroup implements Work {
   private isWrite = false;
   private reads = 0;
   private isBegun = false;
-  private grant: Grant | undefined;
+  private permit: Permit | undefined;
   private isDone = false;
   private readonly addedMs: number;
   private startedMs = 0;
@@ -90,8 +90,8 @@ export class KeyGroup implements Work {
     admission.schedule(demand, this, demand.kind === 'batches' ? undefined : this.addedMs);
   }
 
-  start(grant: Grant): void {
-    this.grant = grant;
+  start(permit: Permit): void {
+    this.permit = permit;
     this.execute();
   }
 
@@ -226,7 +226,7 @@ export class KeyGroup implements Work {
     const { service, longReplies } = this.queue.deps;
     const pacing = { tickBudget: service.tickBudget, version: this.target.version, permits: longReplies };
     // Other reads need not wait for this one.
-    this.grant?.release();
+    this.permit?.release();
     return paced(replies, current, pacing).then((encoded) => this.reply(encoded));
   }
 
@@ -264,7 +264,7 @@ export class KeyGroup implements Work {
       service.api.requests.count(command.isWrite ? 'writes' : 'reads', outcome, nowMs - this.startedMs, nowMs);
     if (this.startNext()) return;
     this.isDone = true;
-    this.grant?.release(this.measuredCost);
+    this.permit?.release(this.measuredCost);
     this.queue.ended(this, outcome === 'served');
   }
 }

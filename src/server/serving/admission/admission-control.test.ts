@@ -15,7 +15,7 @@ import {
 import { GIVE_UP_MS } from './flow.ts';
 import { POLL_MS } from './loop-monitor.ts';
 import { LEASE_MS } from './seats.ts';
-import type { Grant, NewRequest } from './work.ts';
+import type { NewRequest, Permit } from './work.ts';
 
 /** A node on virtual time. One in `lateEvery` polls is `lateMs` late, which by default leaves it the fewest seats. */
 function startNode({ lateMs = 30, idleShare = 0, peerMs = 0, requestsMax = 4096, lateEvery = 1 } = {}) {
@@ -40,11 +40,11 @@ function startNode({ lateMs = 30, idleShare = 0, peerMs = 0, requestsMax = 4096,
     const self = { waitsMs: [] as number[], rejected: 0, send, keepSending, sendEvery };
     function send(count = 1, next = () => {}) {
       const sentMs = time.monotonicMs();
-      const start = (grant: Grant): void => {
+      const start = (permit: Permit): void => {
         self.waitsMs.push(time.monotonicMs() - sentMs);
         time.after(workMs, () => {
-          grant.release(options.measuredCost);
-          grant.end();
+          permit.release(options.measuredCost);
+          permit.end();
           next();
         });
       };
@@ -55,9 +55,9 @@ function startNode({ lateMs = 30, idleShare = 0, peerMs = 0, requestsMax = 4096,
       const timeouts = { timeoutMs: () => undefined, defaultTimeoutMs: 40_000 };
       const request = { start, reject, ...timeouts, unseenMs: 0, isClientClosed: () => false, ...options };
       for (let i = 0; i < count; i++) {
-        const grant = control.tryAdmit(demand);
-        if (grant === undefined) control.queueRequest(demand, request);
-        else request.start(grant);
+        const permit = control.tryAdmit(demand);
+        if (permit === undefined) control.queueRequest(demand, request);
+        else request.start(permit);
       }
     }
     function keepSending(connections: number): void {
@@ -159,9 +159,9 @@ describe('turns', () => {
     await pass(1);
     client(batchDemand('b', 0), 0, { start: () => started.push('next batch') }).send();
     for (let i = 0; i < 1000; i++) {
-      const start = (grant: Grant): void => {
+      const start = (permit: Permit): void => {
         started.push(i);
-        time.after(200, () => grant.release());
+        time.after(200, () => permit.release());
       };
       control.schedule(itemsDemand('b', 1, 1000), { start }, 0);
     }
@@ -350,17 +350,17 @@ describe('rejections', () => {
   test('in an overload, a request that hands its seat to its commands lets no further request in', () => {
     const { control, client, time } = startNode();
     const demand = keyDemand('b');
-    const grants = Array.from({ length: 32 }, () => control.tryAdmit(demand));
+    const permits = Array.from({ length: 32 }, () => control.tryAdmit(demand));
     let admitted = 0;
-    const start = (grant: Grant): void => {
+    const start = (permit: Permit): void => {
       admitted++;
-      grant.release();
+      permit.release();
       control.schedule(demand, { start() {} });
     };
     client(demand, 0, { isClientClosed: () => true, unseenMs: GIVE_UP_MS }).send();
     client(demand, 0, { start }).send(100);
     time.advance(1);
-    grants[0]?.release();
+    permits[0]?.release();
     expect(admitted).toBe(1);
   });
 

@@ -5,7 +5,7 @@ import { Flow } from './flow.ts';
 import { type Lateness, type LoopDeps, LoopMonitor } from './loop-monitor.ts';
 import { BUSY_LEASE_MS, type Lease, Seats } from './seats.ts';
 import { Turns } from './turns.ts';
-import type { Grant, NewRequest, Waiting, WaitingRequest, Work } from './work.ts';
+import type { NewRequest, Permit, Waiting, WaitingRequest, Work } from './work.ts';
 import { RULES } from './work-kinds.ts';
 
 /** The interval of checking every waiting request. */
@@ -88,10 +88,10 @@ export class AdmissionControl {
   }
 
   /** Undefined if the work must wait. */
-  tryAdmit(demand: Demand): Grant | undefined {
+  tryAdmit(demand: Demand): Permit | undefined {
     const level = this.levelOf(demand);
     if (this.isHeld || !this.mayStart(level) || !level.turns.isEmpty) return undefined;
-    return this.grant(level, demand, this.costOf(demand, this.knownFlow(demand)));
+    return this.newPermit(level, demand, this.costOf(demand, this.knownFlow(demand)));
   }
 
   /** Starts or rejects the request later. Call it only if {@link tryAdmit} has failed. */
@@ -104,8 +104,8 @@ export class AdmissionControl {
 
   /** Starts the work, immediately or later. With its request's time as `placeMs`, it precedes later requests. */
   schedule(demand: Demand, work: Work, placeMs = this.deps.clock.monotonicMs()): void {
-    const grant = this.tryAdmit(demand);
-    if (grant !== undefined) return work.start(grant);
+    const permit = this.tryAdmit(demand);
+    if (permit !== undefined) return work.start(permit);
     const flow = this.flowOf(demand);
     flow.addBegun({ demand, work, placeMs, sinceMs: this.loop.workedMs });
     this.levelOf(demand).turns.add(flow);
@@ -113,11 +113,11 @@ export class AdmissionControl {
 
   /** Runs the task in its turn. */
   async run<T>(demand: Demand, task: () => Promise<T>): Promise<T> {
-    const grant = await new Promise<Grant>((start) => this.schedule(demand, { start }));
+    const permit = await new Promise<Permit>((start) => this.schedule(demand, { start }));
     try {
       return await task();
     } finally {
-      grant.release();
+      permit.release();
     }
   }
 
@@ -205,7 +205,7 @@ export class AdmissionControl {
     return level.seats.hasFree && (level === this.small || this.bulkStepCost < BULK_STEP_COST);
   }
 
-  private grant(level: Level, demand: Demand, cost: number): Grant {
+  private newPermit(level: Level, demand: Demand, cost: number): Permit {
     if (level === this.bulk) {
       if (this.bulkStepCost === 0) void this.deps.tickBudget.nextStep().then(this.beginBulkStep);
       this.bulkStepCost += cost;
@@ -248,7 +248,7 @@ export class AdmissionControl {
     const waitedMs = this.loop.workedMs - sinceMs;
     level.turns.charge(flow, cost);
     if (waitedMs >= LONG_WAIT_MS) this.report(demand, 'delayed', waitedMs);
-    work.start(this.grant(level, demand, cost));
+    work.start(this.newPermit(level, demand, cost));
     return true;
   }
 
@@ -296,7 +296,7 @@ export class AdmissionControl {
   }
 }
 
-class HeldSeats implements Grant {
+class HeldSeats implements Permit {
   private isReleased = false;
 
   constructor(

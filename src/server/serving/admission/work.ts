@@ -2,7 +2,7 @@ import type { StoreError } from '../../../platform/contracts/errors.ts';
 import type { Demand } from './demand.ts';
 
 /** The seats that one piece of work holds. */
-export interface Grant {
+export interface Permit {
   /** May be called again. `measuredCost`: that of the values read or the script run, which predicts the flow's next costs. */
   release(measuredCost?: number): void;
   /** Releases the seats of a request that was served. Its duration predicts those of its flow. */
@@ -11,8 +11,8 @@ export interface Grant {
 
 /** Work that waits as long as it must, such as an item of a batch. */
 export interface Work {
-  /** It must release the grant when it ends, and before it waits for another. It must not throw. */
-  start(grant: Grant): void;
+  /** It must release the permit when it ends, and before it waits for another. It must not throw. */
+  start(permit: Permit): void;
 }
 
 /** Work of which nothing has begun, so that it can be rejected. */
