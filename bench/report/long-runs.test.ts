@@ -70,14 +70,18 @@ it('marks a commit as dirty if code has changed, but not if results have', () =>
 });
 
 describe('the table of long runs', () => {
-  it('has the latest run of each kind, even if that one failed', () => {
-    const failed = { ...RUN, commit: '5e6f7a8b', seeds: 500, failures: ['lost k1', 'lost k2'] };
+  it('has every run, and each failure with its cause, even if a later run has passed', () => {
+    const failed = { ...RUN, commit: '5e6f7a8b', seeds: 500, failures: ['lost k1', 'lost\n`k2`'], causes: ['Fixed.'] };
     const churn = { ...RUN, command: 'churn', seeds: undefined, faults: undefined };
-    expect(longRunsTable([RUN, churn, failed], '1.2.0').split('\n')).toEqual([
+    expect(longRunsTable([failed, RUN, churn], '1.2.0').split('\n')).toEqual([
       '| run | commit | time | seeds | faults | operations | failures |',
       '|---|---|---|---|---|---|---|',
       '| `npm run simulate` | 5e6f7a8b | 1 h | 500 | 600 | 50,000 | 2 |',
+      expect.stringMatching(/^\| `npm run simulate` \| 1a2b3c4d .* 0 \|$/),
       '| `churn` | 1a2b3c4d | 1 h | – | – | 50,000 | 0 |',
+      '',
+      '- 5e6f7a8b, `lost k1`: Fixed.',
+      '- 5e6f7a8b, `lost k2`: **The cause is not known.**',
     ]);
   });
 

@@ -27,6 +27,8 @@ const longRun = outcome.extend({
   /** As from {@link commitOf}. */
   commit: z.string(),
   seconds: whole,
+  /** What has caused each of the failures, in their order, and what was done. Whoever finds that out adds it. */
+  causes: z.array(z.string()).optional(),
 });
 export type Outcome = z.infer<typeof outcome>;
 export type LongRun = z.infer<typeof longRun>;
@@ -84,11 +86,11 @@ export function readLongRuns(file: string): readonly LongRun[] {
   });
 }
 
-/** Returns a row for the latest run of each kind that is of `release`. */
-export function longRunsTable(runs: readonly LongRun[], release: string): string {
-  const latest = new Map(runs.filter(({ version }) => version === release).map((run) => [run.command, run]));
-  if (latest.size === 0) return `No long run of release ${release} has been recorded yet.`;
-  const rows = Array.from(latest.values(), (run) => [
+/** Returns a row for every run of `release`, and below them each failure with its cause. */
+export function longRunsTable(all: readonly LongRun[], release: string): string {
+  const runs = all.filter(({ version }) => version === release);
+  if (runs.length === 0) return `No long run of release ${release} has been recorded yet.`;
+  const rows = runs.map((run) => [
     `\`${run.command}\``,
     run.commit,
     duration(run.seconds),
@@ -96,5 +98,12 @@ export function longRunsTable(runs: readonly LongRun[], release: string): string
       number === undefined ? NOT_MEASURED : count(number),
     ),
   ]);
-  return markdownTable({ rows: [['run', 'commit', 'time', 'seeds', 'faults', 'operations', 'failures'], ...rows] });
+  const head = ['run', 'commit', 'time', 'seeds', 'faults', 'operations', 'failures'];
+  const failures = runs.flatMap(({ commit, failures, causes = [] }) =>
+    failures.map((text, i) => `- ${commit}, ${inlineCode(text)}: ${causes[i] ?? '**The cause is not known.**'}`),
+  );
+  return [markdownTable({ rows: [head, ...rows] }), ...(failures.length > 0 ? ['', ...failures] : [])].join('\n');
 }
+
+/** A failure may quote a log, with any characters. */
+const inlineCode = (text: string): string => `\`${text.replace(/[`\s]+/g, ' ').trim()}\``;
