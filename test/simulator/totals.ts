@@ -193,7 +193,7 @@ export const REQUIRED_STATES: readonly string[] = [
   'log: dropped the torn tail of the log: it had never been flushed',
   'a paused node came back suspected',
   'the metadata group changed its leader',
-  'log: no grant to coordinate writes yet',
+  'log: no incarnation to coordinate writes yet',
   'log: metadata snapshot installed',
   'log: comparing a partition in full',
   'contents were compared among requests and faults',

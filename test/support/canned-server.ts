@@ -71,7 +71,7 @@ export class CannedServer {
   }
 }
 
-/** A problem document as api.md has them. */
+/** A problem document as docs/http.md describes it. */
 export function problem(status: number, code: string, title: string, detail: string, more: object = {}): CannedAnswer {
   const document = { type: 'about:blank', title, status, code, detail, instance: '/v1/kv/carts/42', ...more };
   return { status, headers: { 'content-type': 'application/problem+json' }, body: JSON.stringify(document) };

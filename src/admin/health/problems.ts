@@ -177,8 +177,8 @@ const TRANSIENT: ProblemKinds<SeenMember> = {
   },
   'without-grant': {
     applies: ({ member, isUp, hasIncarnation }) => member.state !== 'down' && isUp && !hasIncarnation,
-    problem: (id) => `${id} has no grant of the metadata group yet`,
-    action: () => 'Wait. The leader of the metadata group gives it one, as soon as there is a leader',
+    problem: (id) => `${id} has started, and may not coordinate writes yet`,
+    action: () => 'Wait. The leader of the metadata group allows it, as soon as there is a leader',
   },
 };
 

@@ -218,7 +218,7 @@ export async function handleRetirement(
   if (view === undefined) return rejected('the cluster state is not known yet');
   const { member, floor, entries } = request;
   const problem = retirementProblem(deps, view, request);
-  if (problem !== undefined || servingState.actor === undefined) return rejected(problem ?? 'no grant yet');
+  if (problem !== undefined || servingState.actor === undefined) return rejected(problem ?? 'no incarnation yet');
   const incarnation = actorIncarnation(servingState.actor);
   if (entries !== undefined) previous.promise({ member, floor, entries });
   const inClocks = view

@@ -202,8 +202,8 @@ describe('the messages of a request', () => {
     run({ start: () => [send(a), send(a), send(b)], reply: () => (outcomes.length === 0 ? [RESPOND] : []) });
     expect(kinds()).toBe('start');
     for (const [i, { done }] of calls.entries()) done(reply(6 + i));
-    expect(events.filter(({ from }) => from === a)).toMatchObject([{ reply: 6 }, { reply: 7 }]);
-    expect(events.filter(({ from }) => from === b)).toMatchObject([last]);
+    expect(events.filter((event) => 'from' in event && event.from === a)).toMatchObject([{ reply: 6 }, { reply: 7 }]);
+    expect(events.filter((event) => 'from' in event && event.from === b)).toMatchObject([last]);
   });
 });
 

@@ -87,7 +87,7 @@ export class StoreAttempts {
       ...this.failures(),
       ...untried.map(({ node, status }) => ({
         node: node.id,
-        reason: status === 'up' || status === 'stalled' ? 'no grant' : failureReason(status),
+        reason: status === 'up' || status === 'stalled' ? 'not ready' : failureReason(status),
       })),
     ];
     const temporary = this.attempts.find(({ failure }) =>

@@ -55,7 +55,7 @@ export async function requestIncarnation(
         throw new FatalError(`the metadata group refuses ${self} the right to write: ${result.detail}`);
     } catch (error) {
       if (!(error instanceof StoreError && error.code === 'no-leader')) throw error;
-      if (!group.isStopped) logger.warn({ reason: error.message }, 'no grant to coordinate writes yet');
+      if (!group.isStopped) logger.warn({ reason: error.message }, 'no incarnation to coordinate writes yet');
     }
     await sleep(clock, RETRY_MS);
   }

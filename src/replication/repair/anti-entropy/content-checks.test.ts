@@ -47,7 +47,7 @@ describe('the hash that is compared', () => {
     expect(checks.hashOf(p)).toBeUndefined();
   });
 
-  it('is missing of as many partitions as the metric says', () => {
+  it('is counted by the metric for each partition that lacks one', () => {
     expect(checks.unknown).toBe(4);
     for (const peer of [n2, n3]) covers(peer);
     expect(checks.unknown).toBe(3);

@@ -8,7 +8,7 @@ import type { QuorumLevel } from '../../../core/quorum/quorum-spec.ts';
 import type { EncodedReceipt } from '../../../core/versions/receipt.ts';
 import type { KeyAddress } from '../messages/key-address.ts';
 
-/** A client's write, forwarded to the node that coordinates it. It is never forwarded again. */
+/** A client's write, forwarded to the node that coordinates it. Only a `repeat` goes on, to a node with its receipt. */
 export interface ForwardedWrite extends KeyAddress {
   /** The coordinator resolves levels such as `quorum`, because its view of the owners may be newer. */
   readonly w: QuorumLevel;
