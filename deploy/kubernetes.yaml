@@ -152,7 +152,7 @@ spec:
               # Delivers this node's hints and transfers its leadership, in a minute at most.
               exec: { command: [quorate, drain] }
           resources:
-            # By the formula in docs/install.md: for three nodes with 10 million keys and 10 GB each.
+            # By the formula in docs/reference/capacity.md: for three nodes with 10 million keys and 10 GB each.
             requests: { cpu: 500m, memory: 2Gi }
             limits: { memory: 2Gi }
           securityContext:

@@ -13,6 +13,7 @@ import {
   headersIn,
   lostPlaces,
   machineFindings,
+  startingPath,
   undocumented,
   wrongDefaults,
 } from './tidy/document-rules.ts';
@@ -91,6 +92,13 @@ describe('this repository', () => {
     const { text } = projectFile('docs/README.md');
     const pages = documents().map(({ path }) => posix.relative('docs', path));
     expect(pages.filter((page) => !text.includes(`](${page})`))).toEqual(['README.md']);
+  });
+
+  it('begins the manual with a path of at most 8,000 words', () => {
+    const index = projectFile('docs/README.md');
+    const words = startingPath(index, projectFile).map((text) => text.match(/\S+/g)?.length ?? 0);
+    expect(Math.min(...words)).toBeGreaterThan(50);
+    expect(words.reduce((sum, count) => sum + count)).toBeLessThanOrEqual(8000);
   });
 
   it('names only places in the code that are there', () => {

@@ -41,7 +41,7 @@ export interface Attempt {
 }
 
 /**
- * What an abandoned attempt may do after its retry was acknowledged (docs/retries.md). A removed counter may always
+ * What an abandoned attempt may do after its retry was acknowledged (docs/reference/retries.md). A removed counter may always
  * return as 0.
  */
 export interface Leftovers {

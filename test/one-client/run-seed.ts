@@ -131,7 +131,8 @@ class Run {
     const keepsNode = dice.chance(0.6);
     let node: Machine | undefined;
     const nextNode = (): Machine => {
-      // The copy of a forwarded put with an `Idempotency-Key` is remembered for only eight writes (docs/retries.md).
+      // The copy of a forwarded put with an `Idempotency-Key` is remembered for only eight writes
+      // (docs/reference/retries.md).
       const candidates = story.writesMany && key.address.type === 'value' ? owners : cluster.machines;
       if (node === undefined || !keepsNode || stall.affects(node))
         node = dice.pick(candidates.filter((machine) => !stall.affects(machine)));

@@ -8,7 +8,7 @@ import { drawWrite, type Mix, type WriteRequest } from './requests.ts';
 import { outcomeOf } from './responses.ts';
 import type { Stall } from './stalls.ts';
 
-/** More keyed writes than a key remembers of those that were not retried (docs/retries.md). */
+/** More keyed writes than a key remembers of those that were not retried (docs/reference/retries.md). */
 const MANY_WRITES = 10;
 /** A story waits only for an expiry that is at most this far away. */
 const SHORT_TTL_MS = 5000;

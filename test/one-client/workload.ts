@@ -5,7 +5,10 @@ import type { Machine } from '../simulator/world/machine.ts';
 import { Bucket, type Client, isLinearizable, Key, type ListingQuery } from './client.ts';
 import { drawProperties, drawWrite, type KeyType, type Mix, type WriteRequest, withReadOfOne } from './requests.ts';
 
-/** A key remembers "the last 8 other writes" (docs/retries.md). Operations and linearizable writes last 10 minutes. */
+/**
+ * A key remembers the last 8 other writes (docs/reference/retries.md). Operations and linearizable writes last 10
+ * minutes.
+ */
 const LATER_WRITES_MAX = 7;
 /** More writes in a row than a key itself remembers. */
 const BURST = 10;

@@ -7,7 +7,7 @@ import type { ErrorCode, WriteOutcome } from '../../src/platform/contracts/error
 import type { Operation } from './planning/plan.ts';
 import { isForwarded, type Minted } from './world/observed-store.ts';
 
-/** As docs/retries.md states them. */
+/** As docs/reference/retries.md states them. */
 const RECEIPTS_KEPT = 8;
 const MARKED_KEPT = 64;
 

@@ -57,13 +57,24 @@ export function brokenLinks(documents: readonly SourceFile[], exists: (path: str
 /** Names that GitHub gives to the headings of a page, and earlier ones that the page keeps: `<a id="name">`. */
 function anchorsOf(text: string): ReadonlySet<string> {
   const headings = text.replace(/^```[\s\S]*?^```$/gm, '').matchAll(/^#+ (.+)$/gm);
-  const names = Array.from(headings, ([, heading = '']) =>
-    heading
-      .toLowerCase()
-      .replace(/[^\w\- ]/g, '')
-      .replaceAll(' ', '-'),
-  );
+  const names = Array.from(headings, ([, heading = '']) => anchorOf(heading));
   return new Set([...names, ...Array.from(text.matchAll(/<a id="([\w-]+)">/g), ([, name = '']) => name)]);
+}
+
+const anchorOf = (heading: string): string =>
+  heading
+    .toLowerCase()
+    .replace(/[^\w\- ]/g, '')
+    .replaceAll(' ', '-');
+
+/** The text of each page or section to which the numbered list of the index links. Empty if it is not there. */
+export function startingPath(index: SourceFile, pageAt: (path: string) => SourceFile): readonly string[] {
+  const steps = index.text.match(/^\d+\. .*$/gm)?.join('\n') ?? '';
+  return Array.from(steps.matchAll(/\]\(([^)#]+)(?:#([^)]+))?\)/g), ([, target = '', anchor]) => {
+    const { text } = pageAt(posix.join(posix.dirname(index.path), target));
+    if (anchor === undefined) return text;
+    return text.split(/^## /m).find((section) => anchorOf(section.slice(0, section.indexOf('\n'))) === anchor) ?? '';
+  });
 }
 
 const HISTORY_PAGES = ['CHANGELOG.md', 'docs/upgrade.md', 'docs/inside/results.md'];

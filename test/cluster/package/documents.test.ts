@@ -38,6 +38,7 @@ const ALSO_CLOSED = [
   'backup',
   'import',
   'consistency',
+  'reference/consistency',
 ].map((name) => `docs/${name}.md`);
 
 const folder = mkdtempSync(join(tmpdir(), 'quorate-docs-'));

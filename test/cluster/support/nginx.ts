@@ -14,7 +14,7 @@ export const hasNginx = spawnSync('nginx', ['-v']).status === 0;
 export async function startDocumentedNginx(nodePorts: readonly number[]): Promise<number> {
   const [port = 0] = await freePorts(1);
   const folder = mkdtempSync(join(tmpdir(), 'quorate-nginx-'));
-  const [, documented = ''] = /```nginx\n(.*?)```/s.exec(readFileSync('docs/install.md', 'utf8')) ?? [];
+  const [, documented = ''] = /```nginx\n(.*?)```/s.exec(readFileSync('docs/reference/proxies.md', 'utf8')) ?? [];
   const site = documented
     .replace(/10\.0\.0\.(\d):8081/g, (_, number) => `127.0.0.1:${nodePorts[(number - 1) % nodePorts.length]}`)
     .replace('listen 443 ssl', `listen 127.0.0.1:${port}`)

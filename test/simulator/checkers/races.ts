@@ -15,7 +15,7 @@ import { ownedContainers } from './stored-data.ts';
 
 /** Timestamps count whole milliseconds. */
 const RESOLUTION_MS = 2;
-/** As docs/retries.md states it. */
+/** As docs/reference/retries.md states it. */
 const RECEIPTS_KEPT = 8;
 
 /**

@@ -212,7 +212,7 @@ function acknowledged({ history, machines }: Simulation, key: ObjectKey): readon
     if (event?.write?.majorityZone === ALL_ZONES) return [{ request, answer, hasRead: true }];
     const { level, readLevel = 'quorum', sloppy } = operation;
     const isStrict = level !== 'local_quorum' && (sloppy === false || machines.length === answer.n);
-    // With a smaller `r`, a write promises to replace only what such a read would see (docs/consistency.md).
+    // With a smaller `r`, a write promises to replace only what such a read would see (docs/reference/consistency.md).
     const hasRead = isStrict && !isBelowMajority(readLevel, answer.n) && answer.required > answer.n / 2;
     return [{ request, answer, hasRead }];
   });

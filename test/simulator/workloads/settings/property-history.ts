@@ -4,7 +4,7 @@ import type { Verdict } from './bucket-workload.ts';
 import { type Call, isDone, precedes, textsIn } from './call.ts';
 import type { ClockBounds } from './clock-bounds.ts';
 
-/** A change back to siblings takes effect after this time (docs/consistency.md). */
+/** A change back to siblings takes effect after this time (docs/reference/consistency.md). */
 const CHANGE_BACK_MS = 1000;
 
 interface Change {
