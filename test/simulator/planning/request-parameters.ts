@@ -106,8 +106,8 @@ type Parameter =
 
 const PATIENT_MS = [300, 3000] as const;
 const DECADE_MS = 3650 * 86_400_000;
-/** No run lasts so long, but clocks jump further. */
-const LONG_TTL_MS = 1_800_000;
+/** Longer than any run, with its long faults and the minutes that `forgetDeletedKeys` skips. Wrong clocks may outlast it. */
+const LONG_TTL_MS = 7_200_000;
 
 /**
  * What the clients of a run send, for each parameter and header of `docs/http.md`. Every request is drawn from this
