@@ -67,7 +67,7 @@ export class Backups implements Workload {
     );
     const backups = members.flatMap((machine) => attempts.get(machine)?.backup ?? []);
     if (clusterState !== undefined && backups.length === members.length)
-      return void this.sets.push({ round, backups, writes: [...this.journal] });
+      return void this.sets.push({ round, backups, writes: [...this.journal], lastState: clusterState });
     for (const machine of members) {
       const isDue = healed || sinceReadyMs >= round.atMs + round.forMs * roll(world.seed, round.id, machine.index, 41);
       if (isDue && machine.node !== undefined && !attempts.has(machine)) void this.attempt(round, machine, attempts);

@@ -1,5 +1,6 @@
 import { timestampMs } from '../../../../src/core/causality/timestamp.ts';
 import { consistencyOf } from '../../../../src/core/cluster/bucket-properties.ts';
+import type { ClusterState } from '../../../../src/core/cluster/cluster-state.ts';
 import { bucketOf, keyOf, type ObjectKey } from '../../../../src/core/ids.ts';
 import { isPageKey } from '../../../../src/core/pages/page-keys.ts';
 import { lastTimestamp } from '../../../../src/core/reduction/reduction.ts';
@@ -30,6 +31,8 @@ export interface BackupSet {
   readonly backups: readonly NodeBackup[];
   /** All that were stored until the last backup ended. */
   readonly writes: readonly JournalEntry[];
+  /** The latest that any node knew when the last backup ended. It may be in none of the backups. */
+  readonly lastState: ClusterState;
 }
 
 const SETTLE_MS = 40_000;
@@ -63,7 +66,8 @@ export class RestoreDrill {
     original.say('world', `restores a new cluster: ${JSON.stringify(set.round)}`);
     const laterWrites = journalOf(restored, 'not told');
     const cluster = await this.restore();
-    const data = new RestoredData({ original, restored, cluster, backups, writes: set.writes, laterWrites });
+    const { writes, lastState } = set;
+    const data = new RestoredData({ original, restored, cluster, backups, writes, lastState, laterWrites });
     await this.eventually(() => this.unready() ?? undelivered(restored)[0] ?? data.divergence() ?? remains(restored));
     if (restored.violations.length === 0) data.check();
     await this.eventually(() => restored.found(this.failedProbe()));

@@ -12,6 +12,7 @@ import type { Sibling, Siblings } from '../../../../src/core/causality/sibling-l
 import { NO_TIMESTAMP, type Timestamp } from '../../../../src/core/causality/timestamp.ts';
 import { compareCopies } from '../../../../src/core/causality/touch.ts';
 import { consistencyOf, lwwUntil } from '../../../../src/core/cluster/bucket-properties.ts';
+import type { ClusterState } from '../../../../src/core/cluster/cluster-state.ts';
 import { outlivesValue } from '../../../../src/core/crdt/entries.ts';
 import { mergedValues } from '../../../../src/core/crdt/merged-value.ts';
 import { bucketOf, type Epoch, type ObjectKey } from '../../../../src/core/ids.ts';
@@ -41,6 +42,8 @@ interface Restore {
   readonly cluster: RestoredCluster;
   readonly backups: readonly NodeBackup[];
   readonly writes: readonly JournalEntry[];
+  /** Of the original cluster, when the last backup ended. */
+  readonly lastState: ClusterState;
   /** Those that the restored nodes make of their own accord. */
   readonly laterWrites: readonly JournalEntry[];
 }
@@ -50,7 +53,8 @@ interface Restore {
  *
  * 1. Its clocks have every write that a node had when its backup began. That includes the acknowledged ones: other
  *    checkers show that these are on the nodes' disks.
- * 2. The value of a write that it knows is there, unless it has expired, or another such write has replaced it.
+ * 2. The value of a write that it knows is there, unless it has expired, another such write has replaced it, or
+ *    the deletion of its bucket began before the last backup ended.
  * 3. No value is there that a write in its clocks has replaced, or whose bucket was deleted.
  * 4. Collections have all their pages, and no increment counts twice.
  */
@@ -112,7 +116,7 @@ export class RestoredData {
 
   /** `held`: the siblings at the beginning of the backups, with the expiry that touches had given them by then. */
   private checkKept(key: ObjectKey, stored: Container, known: readonly JournalEntry[], held: Siblings): void {
-    const { original } = this.restore;
+    const { original, lastState } = this.restore;
     const until = this.lwwUntil(key);
     const mayBeGone = (sibling: Sibling): boolean => {
       const leftOf = (both: Siblings) => (isCrdtEntry(sibling.version) ? reduce(both, until) : visible(both, until, 0));
@@ -126,8 +130,11 @@ export class RestoredData {
     const clocks = this.restore.backups.map(({ held }) => held.clocks.get(original.partitionOf(key)) ?? EMPTY_DOTS);
     const touches = known.filter(({ write }) => write?.change.kind === 'touch');
     const areTouchesHeld = touches.every((touch) => clocks.some((causalClock) => isIn(causalClock, touch)));
+    const deleted = known.filter((write) => isDeletedIn(lastState, write)).flatMap(({ added }) => added);
     for (const { dot, version } of this.shown(key, left)) {
       const found = versionOf(stored, dot);
+      // A purged hint removes a value without a write, even on a node that has not heard of its bucket's deletion.
+      if (found === undefined && deleted.some((one) => sameDot(one.dot, dot))) continue;
       // A touch may have shortened its life: one during the backups, or one after which a node has dropped it.
       const copies = held.filter((one) => sameDot(one.dot, dot)).length;
       const isHeld = copies > 0 && copies === clocks.filter((causalClock) => hasDot(causalClock, dot)).length;
@@ -227,13 +234,11 @@ export class RestoredData {
   }
 
   /** A bucket becomes linearizable only while it is empty, which ends its earlier values like a deletion. */
-  private isOfEarlierBucket({ key, epoch, added }: JournalEntry): boolean {
+  private isOfEarlierBucket(write: JournalEntry): boolean {
     const { state } = this.restore.cluster;
-    const bucket = bucketOf(key);
-    const consistency = consistencyOf(state, bucket);
-    if (consistency === 'linearizable' && added.some(({ version }) => !isLinearizable(version))) return true;
-    const ended = state.deletions?.ended ?? [];
-    return consistency === 'deleting' || ended.some((one) => one.bucket === bucket && one.epoch > epoch);
+    const consistency = consistencyOf(state, bucketOf(write.key));
+    if (consistency === 'linearizable' && write.added.some(({ version }) => !isLinearizable(version))) return true;
+    return isDeletedIn(state, write);
   }
 
   /** The siblings that make up what a client sees now. */
@@ -266,6 +271,13 @@ export function checkFolders(restored: Simulation, folders: readonly RestoredFol
       if (siblings.length > 1 && siblings.some(({ version }) => isLinearizable(version)))
         restored.violated('data', `${parsed.key} has ${siblings.length} versions in the folder of ${identity.node}`);
     }
+}
+
+/** Whether the bucket that got the write is being deleted, or has been. */
+function isDeletedIn(state: ClusterState, { key, epoch }: JournalEntry): boolean {
+  const bucket = bucketOf(key);
+  const ended = state.deletions?.ended ?? [];
+  return consistencyOf(state, bucket) === 'deleting' || ended.some((one) => one.bucket === bucket && one.epoch > epoch);
 }
 
 const successorsOf = (write: JournalEntry, applied: readonly JournalEntry[]): readonly JournalEntry[] =>
