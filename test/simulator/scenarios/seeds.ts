@@ -494,4 +494,9 @@ export const FALSE_ALARMS: readonly NamedRun[] = [
     file: '1725609982.json.gz',
     failsOn: 'ae6c4826',
   },
+  {
+    name: 'A purged hint removed a value from a node during its backup, and no backup knew that the bucket was being deleted.',
+    file: '1456994699.json.gz',
+    failsOn: 'e4822563',
+  },
 ];
