@@ -40,6 +40,7 @@ export const METHOD = {
   holdPages: 43,
   fetchReceipts: 44,
   fetchDeltas: 45,
+  findHintedKeys: 46,
   counts: 50,
   confirmEpoch: 52,
   fetchProperties: 53,

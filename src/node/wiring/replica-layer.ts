@@ -5,6 +5,7 @@ import type { Calls } from '../../platform/rpc/calls.ts';
 import { Recovery } from '../../replication/recovery/recovery.ts';
 import { LwwProof } from '../../replication/replica/expiry/lww-proof.ts';
 import { Fallback } from '../../replication/replica/hints/fallback.ts';
+import { FIND_HINTED_KEYS, hintedKeysHandler } from '../../replication/replica/hints/find-hinted-keys.ts';
 import { hintHandler, KEEP_HINT, READ_HINT, readHintHandler } from '../../replication/replica/hints/hint-messages.ts';
 import { HintStore, type HintStoreHooks } from '../../replication/replica/hints/hint-store.ts';
 import { HybridClock } from '../../replication/replica/hybrid-clock.ts';
@@ -67,6 +68,7 @@ export function serveReplicas({ common, ports }: NodeBase, replica: ReplicaLayer
   calls.serve(FETCH_DELTAS, fetchDeltasHandler(deps));
   calls.serve(KEEP_HINT, hintHandler(deps));
   calls.serve(READ_HINT, readHintHandler(deps));
+  calls.serve(FIND_HINTED_KEYS, hintedKeysHandler(deps));
   replica.recovery.serve(calls);
 }
 

@@ -90,13 +90,13 @@ export class DamageRepair {
     const { store } = this.deps;
     const { partition } = damaged;
     const owners = view.holdersOf(partition);
-    const others = view.state.members.filter((member) => !owners.includes(member));
     const lost = store.causalClock(partition);
-    const replies = await this.queryAll(view, damaged, owners);
+    const askOwner = (id: NodeId) => this.queryOwner(view, damaged, id);
+    const replies = await this.queryAll(owners, askOwner);
     if (covers(replies, lost)) return copiesIn(replies);
     if (replies.includes('silent')) return waitForSilent(damaged);
-    const hints = await this.queryAll(view, damaged, others);
-    const again = await this.queryAll(view, damaged, owners);
+    const hints = await this.queryAll(view.state.members, (id) => this.queryHints(view, damaged, id));
+    const again = await this.queryAll(owners, askOwner);
     const all = [this.ownHints(damaged), ...hints, ...again];
     if (all.includes('silent')) return waitForSilent(damaged);
     if (!covers(all, lost) && !this.isOverdue(damaged)) return undefined;
@@ -116,19 +116,14 @@ export class DamageRepair {
 
   /** The replies of all other members. A single `silent` if one is unreachable and not declared lost. */
   private async queryAll(
-    view: MembershipView,
-    key: DamagedKey,
     members: readonly Member[],
+    query: (id: NodeId) => Promise<KeyReply>,
   ): Promise<readonly KeyReply[]> {
     const { self, clock, detector } = this.deps;
     const isUp = ({ id }: Member): boolean => detector.isUp(id, clock.monotonicMs());
     const queried = members.filter((member) => member.id !== self && (isUp(member) || !this.isDeclaredLost(member)));
     if (queried.some((member) => !isUp(member) || this.silent.has(member.id))) return ['silent'];
-    return Promise.all(
-      queried.map(({ id }) =>
-        view.holds(id, key.partition) ? this.queryOwner(view, key, id) : this.queryFallback(view, key, id),
-      ),
-    );
+    return Promise.all(queried.map(({ id }) => query(id)));
   }
 
   private isDeclaredLost(member: Member): boolean {
@@ -144,8 +139,11 @@ export class DamageRepair {
     return { container: fill(reply.stored ?? EMPTY_CONTAINER, reply.causalClock), causalClock: reply.causalClock };
   }
 
-  private async queryFallback(view: MembershipView, key: DamagedKey, id: NodeId): Promise<KeyReply> {
+  /** An owner may have hints too: from its time as a fallback, for the owner that it replaces. */
+  private async queryHints(view: MembershipView, key: DamagedKey, id: NodeId): Promise<KeyReply> {
     const outcome = await this.request(view, key, id, READ_HINT);
+    // Legacy: an owner with 0.12.0 shows no hints. If the conflict is one of views, it also refuses the next query.
+    if (outcome.kind === 'refused' && outcome.code === 'conflict' && view.holds(id, key.partition)) return hintReply();
     if (outcome.kind !== 'reply') return failureOf(outcome);
     const reply = tryDecode(() => ({ held: readHintReply(outcome.body) }));
     return reply === undefined ? 'silent' : hintReply(reply.held?.container);

@@ -8,10 +8,20 @@ import type { MembershipView } from '../membership/membership-view.ts';
 import { COMPARE, readCompareReply, writeCompareRequest } from '../repair/anti-entropy/messages/compare.ts';
 import { PULL_CALL_MS, PullThrottle, STEPS_MAX } from '../repair/anti-entropy/partition-pull.ts';
 import type { RepairDeps } from '../repair/repair-deps.ts';
+import {
+  FIND_HINTED_KEYS,
+  FINGERPRINTS_MAX,
+  findHintedKeys,
+  type HintedKeysDeps,
+  type HintedKeysQuery,
+  readHintedKeys,
+  writeHintedKeysQuery,
+} from '../replica/hints/find-hinted-keys.ts';
 import { UNREADABLE_MS } from './damage-repair.ts';
 
 export interface LostKeySearchDeps
-  extends RepairDeps<'self' | 'store' | 'replicas' | 'calls' | 'clock' | 'pacer' | 'logger' | 'currentView'> {
+  extends HintedKeysDeps,
+    RepairDeps<'self' | 'store' | 'replicas' | 'calls' | 'clock' | 'logger' | 'currentView'> {
   readonly isStopped: () => boolean;
   readonly detector: Pick<FailureDetector, 'isUp'>;
 }
@@ -25,7 +35,9 @@ const TIME_SLICE_MS = 1000;
 
 interface Search {
   dueMs: number;
-  /** Since when all other owners reply, but neither have the keys nor all writes that this node has. */
+  /** Whether the other owners were found to lack both the keys and some writes that this node has. */
+  needsHints: boolean;
+  /** Since when no hint has the keys either, although all members reply. */
   incompleteSinceMs: number | undefined;
 }
 
@@ -35,7 +47,8 @@ interface Search {
  * key with such a fingerprint counts as damaged, and `DamageRepair` restores it.
  *
  * A record that no other owner has was deleted or has expired, if their clocks cover this node's. Otherwise a hint may
- * have it, which gets some time to arrive.
+ * have it, and every member is asked for the keys of its hints. Waiting for their delivery would not do: their owner
+ * may be lost, or its catch-up may wait for this record.
  */
 export class LostKeySearch {
   private readonly searches = new Map<Partition, Search>();
@@ -53,7 +66,7 @@ export class LostKeySearch {
     for (const partition of [...byPartition.keys()]) {
       const view = currentView();
       if (view === undefined || isStopped() || clock.monotonicMs() >= endMs) return;
-      const search = this.searches.get(partition) ?? { dueMs: 0, incompleteSinceMs: undefined };
+      const search = this.searches.get(partition) ?? { dueMs: 0, needsHints: false, incompleteSinceMs: undefined };
       this.searches.set(partition, search);
       if (clock.monotonicMs() < search.dueMs) continue;
       await this.search(view, partition, search);
@@ -89,6 +102,8 @@ export class LostKeySearch {
       for (const { key } of damaged.list()) unnamed.delete(fingerprintOf(key));
     };
     dropNamed();
+    // Hints come first, so that an owner shows the key of one that is delivered meanwhile.
+    const areHintsSearched = search.needsHints && (await this.findInHints(view, partition, unnamed));
     const clocks: (DotSet | undefined)[] = [];
     for (const owner of others) {
       if (unnamed.size === 0) return;
@@ -102,9 +117,51 @@ export class LostKeySearch {
     }
     // A request may have named a key meanwhile.
     dropNamed();
-    search.incompleteSinceMs ??= clock.monotonicMs();
-    const isOverdue = clock.monotonicMs() - search.incompleteSinceMs >= UNREADABLE_MS;
-    if (isOverdue || isSubset(causalClock, clocks.reduce(union, EMPTY_DOTS))) this.forget(partition, unnamed);
+    if (isSubset(causalClock, clocks.reduce(union, EMPTY_DOTS))) return this.forget(partition, unnamed);
+    search.needsHints = true;
+    const nowMs = clock.monotonicMs();
+    search.incompleteSinceMs = areHintsSearched ? (search.incompleteSinceMs ?? nowMs) : undefined;
+    // A hint may be unreadable for a while.
+    if (nowMs - (search.incompleteSinceMs ?? nowMs) >= UNREADABLE_MS) this.forget(partition, unnamed);
+  }
+
+  /** Removes from `unnamed` the keys that hints have. False unless all members have replied, or were declared lost. */
+  private async findInHints(view: MembershipView, partition: Partition, unnamed: Set<Fingerprint>): Promise<boolean> {
+    const { self, replicas, clock, detector, isStopped } = this.deps;
+    let haveAllReplied = true;
+    for (const member of view.state.members) {
+      if (member.id !== self && !detector.isUp(member.id, clock.monotonicMs())) {
+        haveAllReplied &&= replicas.damaged.isDeclaredLost(member);
+        continue;
+      }
+      const all = [...unnamed];
+      for (let from = 0; from < all.length; from += FINGERPRINTS_MAX) {
+        const fingerprints = new Set(all.slice(from, from + FINGERPRINTS_MAX));
+        const keys = await this.hintedKeysAt(member.id, { partition, fingerprints });
+        if (isStopped()) return false;
+        if (keys === undefined) {
+          haveAllReplied = false;
+          break;
+        }
+        for (const key of keys) this.name(partition, key, unnamed);
+      }
+    }
+    return haveAllReplied;
+  }
+
+  private async hintedKeysAt(member: NodeId, query: HintedKeysQuery): Promise<readonly ObjectKey[] | undefined> {
+    if (member === this.deps.self) return findHintedKeys(this.deps, query);
+    const out = new ByteWriter();
+    writeHintedKeysQuery(out, query);
+    const outcome = await this.deps.calls.request(member, FIND_HINTED_KEYS, out.view(), PULL_CALL_MS);
+    // Legacy: 0.12.0 cannot tell, and its hints have only the minute to arrive.
+    if (outcome.kind === 'refused' && outcome.code === 'not-supported') return [];
+    return outcome.kind === 'reply' ? tryDecode(() => readHintedKeys(outcome.body)) : undefined;
+  }
+
+  /** Reads the key if its record is lost. The read fails, which notes the key as damaged. */
+  private name(partition: Partition, key: ObjectKey, unnamed: Set<Fingerprint>): void {
+    if (unnamed.delete(fingerprintOf(key))) tryStore(() => this.deps.replicas.of(partition).bytesOf(key));
   }
 
   /** Removes from `unnamed` the keys that the owner has. Returns its clock at the start, if it has shown all keys. */
@@ -114,7 +171,7 @@ export class LostKeySearch {
     owner: NodeId,
     unnamed: Set<Fingerprint>,
   ): Promise<DotSet | undefined> {
-    const { replicas, calls, pacer, isStopped } = this.deps;
+    const { calls, pacer, isStopped } = this.deps;
     const [job, throttle] = [pacer.job(), new PullThrottle()];
     let causalClock: DotSet | undefined;
     let after: ObjectKey | undefined;
@@ -126,9 +183,7 @@ export class LostKeySearch {
       if (page === undefined || isStopped()) return undefined;
       job.beginStep();
       causalClock ??= page.causalClock;
-      // The read fails, which notes the key as damaged.
-      for (const { key } of page.keys)
-        if (unnamed.delete(fingerprintOf(key))) tryStore(() => replicas.of(partition).bytesOf(key));
+      for (const { key } of page.keys) this.name(partition, key, unnamed);
       if (page.isLast) return causalClock;
       after = page.keys.at(-1)?.key;
       if (after === undefined) return undefined;

@@ -3,7 +3,7 @@ import type { Partition } from '../../core/ids.ts';
 import type { Calls } from '../../platform/rpc/calls.ts';
 import { DamageRepair, type DamageRepairDeps } from './damage-repair.ts';
 import { examineFolder, type FolderDeps } from './examine-folder.ts';
-import { LostKeySearch } from './lost-key-search.ts';
+import { LostKeySearch, type LostKeySearchDeps } from './lost-key-search.ts';
 import { PreviousIncarnations, pruneRetired, RetiredHints } from './previous-incarnations.ts';
 import {
   RETIREMENT,
@@ -15,6 +15,7 @@ import {
 
 export type RecoveryDeps = FolderDeps &
   Omit<DamageRepairDeps, 'calls'> &
+  Omit<LostKeySearchDeps, 'calls'> &
   Omit<RetirementsDeps, 'calls' | 'previous' | 'hasAllData'>;
 
 const NONE_RETIRED: ClusterState['retirements'] = new Map();

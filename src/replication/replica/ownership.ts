@@ -15,7 +15,7 @@ import type { KeyAddress } from './messages/key-address.ts';
 export const GRACE_MS = 1000;
 
 /** A `holder` has a replica, as a current, next or former owner. A `fallback` takes writes for unreachable owners. */
-export type PartitionRole = 'owner' | 'holder' | 'fallback';
+export type PartitionRole = 'owner' | 'holder' | 'fallback' | 'any';
 
 interface PreviousStage {
   readonly since: Epoch;
@@ -51,6 +51,7 @@ export class Ownership {
    */
   check(address: Omit<KeyAddress, 'key'>, role: PartitionRole = 'owner'): void {
     const view = this.checkedView(address);
+    if (role === 'any') return;
     const { partition, epoch } = address;
     const isOwner = view.owns(this.self, partition);
     if (isOwner ? role !== 'fallback' : role === 'fallback') return;

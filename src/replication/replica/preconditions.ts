@@ -36,6 +36,7 @@ const PRECONDITIONS = {
   // Keeping a hint creates no dot, but needs an incarnation because its acknowledgement counts towards the quorum.
   hint: { role: 'fallback', readiness: 'hasIncarnation', isWrite: true },
   readHint: { role: 'fallback', readiness: 'mayRead' },
+  readHintForRepair: { role: 'any', readiness: 'mayRead' },
   missing: { role: 'holder', readiness: 'hasIncarnation' },
   compare: { role: 'holder', readiness: 'hasIncarnation' },
 } as const satisfies Record<string, Precondition>;

@@ -136,6 +136,14 @@ export const LOST_RECORD_MUTATIONS: readonly Mutation[] = [
     test: LOST_RECORDS,
   },
   {
+    name: 'a lost record is forgotten although a member that may have it as a hint is down',
+    rule: 'drop-on-proof',
+    file: 'replication/recovery/lost-key-search.js',
+    find: 'haveAllReplied &&= replicas.damaged.isDeclaredLost(member);',
+    replace: '',
+    test: 'test/integration/recovery/lost-record-in-hint.test.ts',
+  },
+  {
     name: 'one lost record makes its owner forget the deletes of the partition',
     rule: 'no-resurrection',
     file: 'storage/keys/written-keys.js',

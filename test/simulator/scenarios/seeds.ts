@@ -238,6 +238,11 @@ export const PRODUCT_FAULTS: readonly NamedRun[] = [
     file: '1725610081.json.gz',
     failsOn: 'ae6c4826',
   },
+  {
+    name: 'An owner gave up a lost record whose only copy was a hint, which waited for a catch-up that the loss blocked.',
+    file: '1456994749.json.gz',
+    failsOn: 'e4822563',
+  },
 ];
 
 /** Schedules that failed although the product kept its promises. They test the checkers and the simulator. */

@@ -20,7 +20,7 @@ import type { Fallback, FallbackDeps } from './fallback.ts';
 
 /** Makes a fallback keep a write for an unreachable owner. Request and reply extend those of `REPLICATE`. */
 export const KEEP_HINT = defineMethod('hint', 16, { batchId: 9, hasEpoch: true });
-/** Asks a fallback for what its hints hold of a key. The request is that of `READ_KEY`. */
+/** Asks a fallback, or for a repair any member, for what its hints hold of a key. The request is that of `READ_KEY`. */
 export const READ_HINT = defineMethod('readHint', 17, { hasEpoch: true });
 
 /** The reply to a delta that no other deltas would let the hint take. Any list of lacking writes is longer. */
@@ -59,7 +59,7 @@ export function readHintHandler({ hints, store, admit, replicas }: HintHandlerDe
   const out = new ByteWriter();
   return async (body, request) => {
     const address = readReadRequest(body);
-    admit('readHint', address);
+    admit(address.mode === 'even if catching up' ? 'readHintForRepair' : 'readHint', address);
     const hint = hints.mergedHint(address.key);
     if (hint !== undefined && hint.sequence !== 0)
       await store.durable(hint.sequence, replicas.ownership.durability(address.epoch));

@@ -306,6 +306,12 @@ export class HintStore {
     return this.targets.get(target)?.entries.get(key)?.bytes ?? 0;
   }
 
+  /** All hints that are not set aside. Hints may come and go during the iteration. */
+  *names(): Iterable<HintName> {
+    for (const [target, { entries }] of this.targets)
+      for (const [key, { partition }] of entries) yield { target, partition, key };
+  }
+
   /** Oldest first. */
   keysFor(target: MemberNumber): Iterable<ObjectKey> {
     return this.targets.get(target)?.entries.keys() ?? [];

@@ -16,7 +16,7 @@ export function readAddress(source: ByteReader): KeyAddress {
   return { epoch: epoch(source.varint()), partition: partition(source.varint()), key: readKey(source) };
 }
 
-function readKey(source: ByteReader): ObjectKey {
+export function readKey(source: ByteReader): ObjectKey {
   const text = source.string();
   if (!text.includes('\0')) throw new DecodeError('a key without a bucket');
   return decodedObjectKey(text);
