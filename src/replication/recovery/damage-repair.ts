@@ -33,7 +33,7 @@ const CALL_MS = 5000;
 export const UNREADABLE_MS = 60_000;
 
 /**
- * Restores damaged records from the other replicas. Until every other owner has replied, the key cannot be served here
+ * Restores damaged records from the other replicas. Until every node that is asked has replied, the key cannot be served here
  * (rule catch-up-after-loss).
  *
  * A node whose clock contains a dot has the effect of that write. So if the other owners' clocks together cover this
@@ -96,15 +96,17 @@ export class DamageRepair {
     if (covers(replies, lost)) return copiesIn(replies);
     if (replies.includes('silent')) return waitForSilent(damaged);
     const hints = await this.queryAll(view.state.members, (id) => this.queryHints(view, damaged, id));
+    const ownHints = this.ownHints(damaged);
     const again = await this.queryAll(owners, askOwner);
-    const all = [this.ownHints(damaged), ...hints, ...again];
+    const all = [ownHints, ...hints, ...again];
     if (all.includes('silent')) return waitForSilent(damaged);
     if (!covers(all, lost) && !this.isOverdue(damaged)) return undefined;
-    // Without another replica the record stays an error, never absent (rule loss-is-noticed), unless the others were
-    // declared lost.
-    return owners.some((owner) => this.isDeclaredLost(owner)) || again.some((reply) => typeof reply === 'object')
-      ? copiesIn(all)
-      : undefined;
+    const copies = copiesIn(all);
+    // Without another replica or a hint, the record stays an error, never absent (rule loss-is-noticed), unless the
+    // others were declared lost.
+    const hasCopy =
+      again.some((reply) => typeof reply === 'object') || copies.some(({ context }) => context.length > 0);
+    return hasCopy || owners.some((owner) => this.isDeclaredLost(owner)) ? copies : undefined;
   }
 
   /** Whether writes have been missing from all replies for {@link UNREADABLE_MS}, and so count as lost. */

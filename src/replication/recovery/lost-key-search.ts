@@ -27,6 +27,7 @@ export interface LostKeySearchDeps
 }
 
 export const LOST_FOR_GOOD = 'the disk has lost records that no other owner has: they count as deleted';
+export const SEARCH_WAITS = 'the repair of lost records waits for members that may have them as hints';
 
 /** The pause between two searches of a partition. */
 const RETRY_MS = 5000;
@@ -37,9 +38,13 @@ interface Search {
   dueMs: number;
   /** Whether the other owners were found to lack both the keys and some writes that this node has. */
   needsHints: boolean;
+  /** The members that did not reply to the last search of hints, as they were logged. */
+  awaited: string;
   /** Since when no hint has the keys either, although all members reply. */
   incompleteSinceMs: number | undefined;
 }
+
+const NEW_SEARCH: Readonly<Search> = { dueMs: 0, needsHints: false, awaited: '', incompleteSinceMs: undefined };
 
 /**
  * Finds the keys of records that this node's disk has lost (rule loss-is-noticed). The store knows only their
@@ -63,10 +68,12 @@ export class LostKeySearch {
     const { byPartition } = store.lostKeys;
     for (const partition of this.searches.keys()) if (!byPartition.has(partition)) this.searches.delete(partition);
     const endMs = clock.monotonicMs() + TIME_SLICE_MS;
-    for (const partition of [...byPartition.keys()]) {
+    // Least recently searched first, so that a search that waits for a member does not block the others.
+    const dueMsOf = (partition: Partition): number => this.searches.get(partition)?.dueMs ?? 0;
+    for (const partition of [...byPartition.keys()].sort((a, b) => dueMsOf(a) - dueMsOf(b))) {
       const view = currentView();
       if (view === undefined || isStopped() || clock.monotonicMs() >= endMs) return;
-      const search = this.searches.get(partition) ?? { dueMs: 0, needsHints: false, incompleteSinceMs: undefined };
+      const search = this.searches.get(partition) ?? { ...NEW_SEARCH };
       this.searches.set(partition, search);
       if (clock.monotonicMs() < search.dueMs) continue;
       await this.search(view, partition, search);
@@ -103,7 +110,7 @@ export class LostKeySearch {
     };
     dropNamed();
     // Hints come first, so that an owner shows the key of one that is delivered meanwhile.
-    const areHintsSearched = search.needsHints && (await this.findInHints(view, partition, unnamed));
+    const areHintsSearched = search.needsHints && (await this.findInHints(view, partition, unnamed, search));
     const clocks: (DotSet | undefined)[] = [];
     for (const owner of others) {
       if (unnamed.size === 0) return;
@@ -126,12 +133,17 @@ export class LostKeySearch {
   }
 
   /** Removes from `unnamed` the keys that hints have. False unless all members have replied, or were declared lost. */
-  private async findInHints(view: MembershipView, partition: Partition, unnamed: Set<Fingerprint>): Promise<boolean> {
-    const { self, replicas, clock, detector, isStopped } = this.deps;
-    let haveAllReplied = true;
+  private async findInHints(
+    view: MembershipView,
+    partition: Partition,
+    unnamed: Set<Fingerprint>,
+    search: Search,
+  ): Promise<boolean> {
+    const { self, replicas, clock, detector, logger, isStopped } = this.deps;
+    const waitsFor: NodeId[] = [];
     for (const member of view.state.members) {
       if (member.id !== self && !detector.isUp(member.id, clock.monotonicMs())) {
-        haveAllReplied &&= replicas.damaged.isDeclaredLost(member);
+        if (!replicas.damaged.isDeclaredLost(member)) waitsFor.push(member.id);
         continue;
       }
       const all = [...unnamed];
@@ -140,13 +152,16 @@ export class LostKeySearch {
         const keys = await this.hintedKeysAt(member.id, { partition, fingerprints });
         if (isStopped()) return false;
         if (keys === undefined) {
-          haveAllReplied = false;
+          waitsFor.push(member.id);
           break;
         }
         for (const key of keys) this.name(partition, key, unnamed);
       }
     }
-    return haveAllReplied;
+    const isNewWait = waitsFor.length > 0 && unnamed.size > 0 && String(waitsFor) !== search.awaited;
+    if (isNewWait) logger.warn({ partition, waitsFor }, SEARCH_WAITS);
+    search.awaited = String(waitsFor);
+    return waitsFor.length === 0;
   }
 
   private async hintedKeysAt(member: NodeId, query: HintedKeysQuery): Promise<readonly ObjectKey[] | undefined> {

@@ -1,10 +1,10 @@
 /** An owner's disk loses or damages a record whose only other copy is a hint (rules loss-is-noticed, drop-on-proof). */
 import { expect, it } from 'vitest';
 import { UNREADABLE_MS } from '../../../src/replication/recovery/damage-repair.ts';
-import { LOST_FOR_GOOD } from '../../../src/replication/recovery/lost-key-search.ts';
+import { LOST_FOR_GOOD, SEARCH_WAITS } from '../../../src/replication/recovery/lost-key-search.ts';
 import { metaBounds, metaStateKey, objectStateKey } from '../../../src/storage/state/state-format.ts';
 import { except, flip, holds, KEY, loseHints, type Setting, started, write } from '../../support/damaged-records.ts';
-import { get, valuesOf } from '../../support/requests.ts';
+import { get, put, valuesOf } from '../../support/requests.ts';
 
 const LONG_MS = 2 * UNREADABLE_MS;
 
@@ -56,12 +56,41 @@ it.each(['lost', 'damaged'] as const)(
   },
 );
 
+it('the value is restored from the hint if both owners have lost the record', async () => {
+  const setting = await started(3, 2);
+  const { cluster, partition, first, others } = setting;
+  const [second = first] = others;
+  await write(setting, 'before', 2);
+  await cluster.stop(second);
+  await write(setting, 'acknowledged', 2);
+  await cluster.stop(first);
+  loseHints(setting);
+  // With a write that the first owner lacks, the second also searches the hints.
+  await cluster.launch(second);
+  await cluster.pass(8000);
+  const { api } = cluster.node(second);
+  const neighbour = Array.from({ length: 100 }, (_, i) => `n${i}`).find(
+    (key) => api.ringOf('b', key).partition === partition,
+  );
+  await cluster.settle(api.keys.write(put(neighbour ?? '', 'other', { w: 2 })));
+  await cluster.stop(second);
+  for (const id of [first, second]) {
+    cluster.disk(id).state.spoil(objectStateKey(partition, KEY), undefined);
+    loseOtherTraces(setting, id);
+  }
+  for (const id of [first, second]) await cluster.launch(id);
+  await cluster.pass(LONG_MS);
+  cluster.loses = () => false;
+  await expectRestored(setting);
+});
+
 it('the record counts as deleted once the fallback is declared lost', async () => {
   const { setting, cluster, first, second, fallback } = await withLostRecord();
   await cluster.stop(fallback);
   for (const id of [first, second]) await cluster.launch(id);
   await cluster.pass(LONG_MS);
   expect(isGivenUp(setting)).toBe(false);
+  expect(cluster.log.filter((line) => line.includes(SEARCH_WAITS))).toEqual([expect.stringContaining(fallback)]);
   await except(setting, first, fallback);
   await cluster.pass(LONG_MS);
   expect(isGivenUp(setting)).toBe(true);
@@ -76,12 +105,17 @@ async function withLostRecord(how: 'lost' | 'damaged' = 'lost') {
   await cluster.stop(second);
   await write(setting, 'acknowledged', 2);
   await cluster.stop(first);
-  const { state } = cluster.disk(first);
-  if (how === 'lost') state.spoil(objectStateKey(partition, KEY), undefined);
+  if (how === 'lost') cluster.disk(first).state.spoil(objectStateKey(partition, KEY), undefined);
   else await flip(setting, first);
+  loseOtherTraces(setting, first);
+  return { setting, cluster, first, second, fallback };
+}
+
+/** Removes the node's other records that would name the key. */
+function loseOtherTraces({ cluster, partition }: Setting, node: string): void {
+  const { state } = cluster.disk(node);
   for (const record of [metaStateKey(`dot-log/${partition}`), ...state.keys(...metaBounds('hint/'))])
     state.spoil(record, undefined);
-  return { setting, cluster, first, second, fallback };
 }
 
 const isGivenUp = ({ cluster }: Setting): boolean => cluster.log.some((line) => line.includes(LOST_FOR_GOOD));

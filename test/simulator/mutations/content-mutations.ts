@@ -126,7 +126,7 @@ export const CONTENT_MUTATIONS: readonly Mutation[] = [
     name: 'a damaged record is restored from the other owners alone',
     rule: 'hints-never-expire',
     file: 'replication/recovery/damage-repair.js',
-    find: '[this.ownHints(damaged), ...hints, ...again]',
+    find: '[ownHints, ...hints, ...again]',
     replace: 'replies',
     checkers: ['contents', 'clocks', 'acknowledged writes', 'convergence'],
     seedsMax: 1,

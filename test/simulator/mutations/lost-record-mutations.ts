@@ -139,8 +139,8 @@ export const LOST_RECORD_MUTATIONS: readonly Mutation[] = [
     name: 'a lost record is forgotten although a member that may have it as a hint is down',
     rule: 'drop-on-proof',
     file: 'replication/recovery/lost-key-search.js',
-    find: 'haveAllReplied &&= replicas.damaged.isDeclaredLost(member);',
-    replace: '',
+    find: '!replicas.damaged.isDeclaredLost(member)',
+    replace: 'false',
     test: 'test/integration/recovery/lost-record-in-hint.test.ts',
   },
   {
