@@ -202,11 +202,11 @@ export function checkRemains(simulation: Simulation): void {
 
 /** Without `Idempotency-Key`s, a tombstone is needed only for the timeout of a request. */
 function checkTombstones(simulation: Simulation): void {
-  for (const { machine, key, expiresMs } of storedTombstones(simulation)) {
+  for (const { machine, key, sibling, expiresMs } of storedTombstones(simulation)) {
     const leftMs = expiresMs - (machine.node?.membership.peerClocks.nowMs() ?? 0);
     if (Math.abs(leftMs) > TOMBSTONE_MS_MAX)
       simulation.violatedUnless(
-        whyStillStored(simulation, machine),
+        whyStillStored(simulation, machine, [sibling]),
         'remains',
         `${machine.id} ${key}: a tombstone is stored that is due in ${leftMs} ms`,
       );

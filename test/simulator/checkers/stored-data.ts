@@ -9,6 +9,7 @@ import {
   isSubset,
   subtract,
 } from '../../../src/core/causality/dot-set.ts';
+import type { Sibling } from '../../../src/core/causality/sibling-list.ts';
 import type { NodeId, ObjectKey, Partition } from '../../../src/core/ids.ts';
 import { headOf } from '../../../src/core/versions/version.ts';
 import { CONTENT_CORRUPT, CONTENT_DIFFERS } from '../../../src/replication/repair/anti-entropy/content-checks.ts';
@@ -224,15 +225,21 @@ export function storedDots(simulation: Simulation, key: ObjectKey): ReadonlySet<
   return new Set(containers.flatMap(({ siblings }) => siblings.map(({ dot }) => formatDot(dot))));
 }
 
+interface StoredTombstone {
+  readonly machine: Machine;
+  readonly key: ObjectKey;
+  readonly sibling: Sibling;
+  readonly expiresMs: number;
+}
+
 /** The tombstones that owners have of the keys with siblings. They keep the receipts of forwarded puts. */
-export function storedTombstones(
-  simulation: Simulation,
-): readonly { readonly machine: Machine; readonly key: ObjectKey; readonly expiresMs: number }[] {
+export function storedTombstones(simulation: Simulation): readonly StoredTombstone[] {
   return [...simulation.history.keys()].flatMap((key) =>
     ownedContainers(simulation, key).flatMap(({ machine, stored }) =>
-      stored.siblings
-        .map(({ version }) => headOf(version))
-        .flatMap(({ isTombstone, expiresMs = 0 }) => (isTombstone ? { machine, key, expiresMs } : [])),
+      stored.siblings.flatMap((sibling) => {
+        const { isTombstone, expiresMs = 0 } = headOf(sibling.version);
+        return isTombstone ? { machine, key, sibling, expiresMs } : [];
+      }),
     ),
   );
 }

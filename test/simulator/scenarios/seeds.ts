@@ -504,4 +504,9 @@ export const FALSE_ALARMS: readonly NamedRun[] = [
     file: '1456994699.json.gz',
     failsOn: 'e4822563',
   },
+  {
+    name: 'Of the last two members, one had a slow clock. That set the time back, and so delayed an earlier tombstone.',
+    file: '1709940742.json.gz',
+    failsOn: 'e4822563',
+  },
 ];
