@@ -509,4 +509,9 @@ export const FALSE_ALARMS: readonly NamedRun[] = [
     file: '1709940742.json.gz',
     failsOn: 'e4822563',
   },
+  {
+    name: 'Most clocks were set back, and a step of the timestamps made a new value expire half a second late.',
+    file: '1735166567.json.gz',
+    failsOn: 'e4822563',
+  },
 ];

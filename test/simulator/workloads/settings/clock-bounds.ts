@@ -6,6 +6,8 @@ import type { Call } from './call.ts';
 
 /** The timestamps of a restarted node are up to 250 ms ahead, and heartbeats bring the time a little late. */
 const SLACK_MS = 300;
+/** After its time was set back, a node advances its timestamps in steps of this size, and its peers follow. */
+const STEP_MS = 500;
 
 /**
  * The range in which every node's time must lie at a moment of the simulated world. It follows from the plan's clocks
@@ -20,7 +22,8 @@ export class ClockBounds {
   }
 
   latest(atMs: number): number {
-    return this.extreme(Math.max, atMs) + SLACK_MS;
+    const isSetBack = this.simulation.plan.faults.some((fault) => fault.kind === 'clock' && fault.jumpMs < 0);
+    return this.extreme(Math.max, atMs) + SLACK_MS + (isSetBack ? STEP_MS : 0);
   }
 
   /** Whether the first write has the earlier timestamp, whichever nodes gave them. */
