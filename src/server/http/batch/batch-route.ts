@@ -4,6 +4,7 @@ import { withExactNumbers } from '../../../core/text/exact-json.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import { batchDemand, FEW_KEYS_MAX, smallBatchDemand } from '../../serving/admission/demand.ts';
 import { longestWaitMs } from '../../serving/admission/work-kinds.ts';
+import { bucketTtlHeaders } from '../data/kv-response.ts';
 import { type Environment, nodeHandler } from '../environment.ts';
 import type { HttpContext } from '../http-context.ts';
 import { BATCH_ITEMS_MAX, batchBytesMax, batchValuesMax } from '../http-limits.ts';
@@ -109,6 +110,7 @@ async function serveBatch(runner: BatchRunner, format: Format): Promise<void> {
     const waitMsMax = longestWaitMs('batches', parameters.timeoutMs, defaultMs);
     await waitForDisk(http, ctx, body.length, arrivedMs + waitMsMax - clock.monotonicMs());
   }
+  const ofBucket = items.some(({ change }) => change === undefined) ? bucketTtlHeaders(http, bucket) : [];
   const running = runAll(runner, items, defaultMs + ctx.deadline.extensionSince(arrivedMs, ctx), bytesMax);
   ctx.permit?.release();
   const done = await running;
@@ -117,7 +119,7 @@ async function serveBatch(runner: BatchRunner, format: Format): Promise<void> {
   if (items.length > SMALL_BATCH_ITEMS) await http.tickBudget.nextStep();
   const rejection = http.guard?.rejection(ctx);
   const outcomes = rejection === undefined ? done : done.map((outcome) => redacted(outcome, rejection));
-  const headers = [...http.newHeaders(), 'Content-Type', format.type];
+  const headers = [...http.newHeaders(), ...ofBucket, 'Content-Type', format.type];
   const epoch = epochOf(outcomes);
   if (epoch > 0) headers.push('Quorate-Epoch', String(epoch));
   sendBytes(ctx, 200, headers, format.write(outcomes, ctx.headers));

@@ -36,7 +36,7 @@ export const collectionRoutes = new Hono<Environment>()
   .get('/v1/collections/:bucket/:key{.+}', allow(toRead), nodeHandler(read))
   .on(['PUT', 'POST'], '/v1/collections/:bucket/:key{.+}', allow(toWrite), nodeHandler(write));
 
-const addressOf = ({ path }: RequestContext) => addressAt(path, COLLECTIONS_PREFIX.length);
+const addressOf = (ctx: RequestContext) => addressAt(ctx, COLLECTIONS_PREFIX.length);
 
 async function read(http: HttpContext, ctx: RequestContext): Promise<void> {
   const request = await admittedRead(http, ctx, addressOf(ctx));

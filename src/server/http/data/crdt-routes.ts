@@ -25,8 +25,8 @@ import { respondToRead, respondToWrite } from './kv-response.ts';
 export const crdtRoutes = new Hono<Environment>();
 for (const type of CRDT_TYPES) {
   const prefix = `${TYPES_PREFIX}${type}/`;
-  const toRead: KeyRight = ({ path }) => permissionOf('read', addressAt(path, prefix.length));
-  const toWrite: KeyRight = ({ path }) => permissionOf('write', addressAt(path, prefix.length));
+  const toRead: KeyRight = (ctx) => permissionOf('read', addressAt(ctx, prefix.length));
+  const toWrite: KeyRight = (ctx) => permissionOf('write', addressAt(ctx, prefix.length));
   const handler = (serve: typeof read) => nodeHandler((http, ctx) => serve(http, ctx, type, prefix.length));
   crdtRoutes
     .get(`/v1/types/${type}/:bucket/:key{.+}`, allow(toRead), handler(read))
@@ -34,14 +34,14 @@ for (const type of CRDT_TYPES) {
 }
 
 async function read(http: HttpContext, ctx: RequestContext, type: CrdtType, at: number): Promise<void> {
-  const request = await admittedRead(http, ctx, addressAt(ctx.path, at));
+  const request = await admittedRead(http, ctx, addressAt(ctx, at));
   if (request.dot !== undefined) throw badParameter('dot', 'is unknown here: there is one value');
   const result = await http.api.keys.get(request);
-  respondToRead(http, ctx, { ...result, siblings: ofType(result.siblings, type) });
+  respondToRead(http, ctx, request.bucket, { ...result, siblings: ofType(result.siblings, type) });
 }
 
 async function change(http: HttpContext, ctx: RequestContext, type: CrdtType, at: number): Promise<void> {
-  const { bucket, key } = addressAt(ctx.path, at);
+  const { bucket, key } = addressAt(ctx, at);
   const { headers } = ctx;
   const { write: parameters, keepsTtl } = operationParameters(ctx.query, type);
   checkWriteHeaders(headers);

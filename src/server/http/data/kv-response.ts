@@ -6,6 +6,7 @@ import {
   DEFAULT_CONTENT_TYPE,
   etagOf,
   httpDate,
+  isoDate,
   JSON_TYPE,
   listsEtag,
   preferredType,
@@ -30,7 +31,7 @@ const SIBLING_TYPES = [JSON_TYPE, MULTIPART_TYPE];
  * Responds to a read: 200 with the value or the explanation, 300 with the siblings, 304, or 404 with the context.
  * Errors: `not-acceptable` (300 only), `overloaded` (by unread responses), `unauthorized`, `forbidden`.
  */
-export function respondToRead(http: HttpContext, ctx: RequestContext, result: GetResult): void {
+export function respondToRead(http: HttpContext, ctx: RequestContext, bucket: string, result: GetResult): void {
   http.recheckPermission(ctx);
   const headers = http.newHeaders();
   const { siblings, quorum } = result;
@@ -42,6 +43,7 @@ export function respondToRead(http: HttpContext, ctx: RequestContext, result: Ge
   if (form === undefined) {
     throw new StoreError('not-acceptable', `expected ${SIBLING_TYPES.join(' or ')}`, { field: 'Accept' });
   }
+  if (siblings.some(({ expiresMs }) => expiresMs !== undefined)) headers.push(...bucketTtlHeaders(http, bucket));
   const etag = addValidators(http, headers, siblings, form);
   if (ifNoneMatch !== undefined && listsEtag(ifNoneMatch, etag)) return sendEmpty(ctx, 304, headers);
   if (ctx.method !== 'HEAD') {
@@ -81,6 +83,12 @@ export function fencingHeaders(http: HttpContext, value: SiblingView): FlatHeade
   return ['ETag', etagOf(http.creation, [value], 'value'), 'Quorate-Fence', String(value.fencingToken)];
 }
 
+/** Tells a client which expiry its next write would get. Only an admin may read the properties of a bucket. */
+export function bucketTtlHeaders(http: HttpContext, bucket: string): FlatHeaders {
+  const { ttl } = http.api.bucket(bucket);
+  return ttl === undefined ? [] : ['Quorate-Bucket-Ttl', ttl];
+}
+
 function preferredForm(accept: string | undefined): Representation | undefined {
   const type = preferredType(accept, SIBLING_TYPES);
   if (type === undefined) return undefined;
@@ -118,7 +126,7 @@ function addValidators(
   const [{ expiresMs, fencingToken } = {}] = siblings;
   if (fencingToken !== undefined) headers.push('Quorate-Fence', String(fencingToken));
   if (form !== 'value') headers.push('Vary', 'Accept');
-  else if (expiresMs !== undefined) headers.push('Expires', httpDate(expiresMs));
+  else if (expiresMs !== undefined) headers.push('Expires', httpDate(expiresMs), 'Quorate-Expires', isoDate(expiresMs));
   return etag;
 }
 

@@ -18,8 +18,8 @@ import { respondToRead, respondToWrite } from './kv-response.ts';
 import { listPermission, serveList } from './list-route.ts';
 import { servePatch } from './patch-route.ts';
 
-const toRead: KeyRight = ({ path }) => permissionOf('read', kvAddress(path));
-const toWrite: KeyRight = ({ path }) => permissionOf('write', kvAddress(path));
+const toRead: KeyRight = (ctx) => permissionOf('read', kvAddress(ctx));
+const toWrite: KeyRight = (ctx) => permissionOf('write', kvAddress(ctx));
 const toCreate: KeyRight = ({ path, query }) =>
   permissionOf('write', { bucket: bucketIn(path), key: createParameters(query).prefix });
 
@@ -35,13 +35,13 @@ export const kvRoutes = new Hono<Environment>()
 const bucketIn = (path: string): string => decodeBucket(path.slice(KV_PREFIX.length));
 
 async function read(http: HttpContext, ctx: RequestContext): Promise<void> {
-  const request = await admittedRead(http, ctx, kvAddress(ctx.path));
-  respondToRead(http, ctx, await http.api.keys.get(request));
+  const request = await admittedRead(http, ctx, kvAddress(ctx));
+  respondToRead(http, ctx, request.bucket, await http.api.keys.get(request));
 }
 
 async function change(http: HttpContext, ctx: RequestContext): Promise<void> {
   const method = ctx.method === 'PUT' ? 'PUT' : 'DELETE';
-  const address = kvAddress(ctx.path);
+  const address = kvAddress(ctx);
   const parameters = writeParameters(ctx.query, method);
   checkWriteHeaders(ctx.headers);
   const condition = writeCondition(http, address.bucket, ctx.headers);

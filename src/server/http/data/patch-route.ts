@@ -24,7 +24,7 @@ import { keyTurn, writeRequest } from './key-requests.ts';
 import { respondToWrite } from './kv-response.ts';
 
 export async function servePatch(http: HttpContext, ctx: RequestContext): Promise<void> {
-  const address = kvAddress(ctx.path);
+  const address = kvAddress(ctx);
   checkWriteHeaders(ctx.headers);
   const type = ctx.headers.contentType?.replace(/\s*;.*/s, '').toLowerCase();
   const format = PATCH_FORMATS.find((known) => PATCH_TYPES[known] === type);

@@ -26,6 +26,7 @@ import {
 } from './key-schemas.ts';
 import type { Operation, OperationResponse } from './operation.ts';
 import {
+  BUCKET_TTL_HEADERS,
   CONDITION_HEADERS,
   CONTEXT_HEADERS,
   COUNTER_QUERY,
@@ -34,6 +35,7 @@ import {
   EXPIRING_QUERY,
   FEED_QUERY,
   FENCING_HEADERS,
+  KEY_HEADERS,
   LIST_QUERY,
   PUT_QUERY,
   QUORUM_HEADERS,
@@ -48,7 +50,7 @@ import {
 
 const ANY_VALUE = { [DEFAULT_CONTENT_TYPE]: BYTES, [JSON_TYPE]: z.unknown(), '*/*': BYTES };
 const MESSAGE_PACK_TYPE = 'application/msgpack';
-const WRITE_HEADERS = { ...CONTEXT_HEADERS, ...CONDITION_HEADERS, ...RETRY_HEADERS };
+const WRITE_HEADERS = { ...KEY_HEADERS, ...CONTEXT_HEADERS, ...CONDITION_HEADERS, ...RETRY_HEADERS };
 const METADATA = 'The `Content-Type`, and headers named `Quorate-Meta-NAME`, are stored with the value.';
 
 const value: OperationResponse = {
@@ -146,7 +148,7 @@ const KEYS: readonly Operation[] = [
       "With a body, a linearizable bucket applies it as a patch, and the value keeps its expiry unless `ttl` or `expires` is given. Without a body, only the expiry changes: by default to the bucket's `ttl`. Only linearizable buckets take `Idempotency-Key`.",
     right: 'write',
     query: { ...TOUCH_QUERY, returnvalue: PUT_QUERY.returnvalue },
-    headers: { 'If-Match': CONDITION_HEADERS['If-Match'], ...RETRY_HEADERS },
+    headers: { ...KEY_HEADERS, 'If-Match': CONDITION_HEADERS['If-Match'], ...RETRY_HEADERS },
     body: { [PATCH_TYPES.patch]: JSON_PATCH, [PATCH_TYPES.merge]: z.unknown() },
     isBodyOptional: true,
     responses: { 204: patched, 200: returned, 412: conditionFailed, 415: noPatch },
@@ -211,7 +213,7 @@ function crdtOperations(type: CrdtType): readonly Operation[] {
       summary: `Change a ${type}`,
       right: 'write',
       query: type === 'counter' ? COUNTER_QUERY : PUT_QUERY,
-      headers: { ...CONTEXT_HEADERS, ...RETRY_HEADERS },
+      headers: { ...KEY_HEADERS, ...CONTEXT_HEADERS, ...RETRY_HEADERS },
       body: { [JSON_TYPE]: CRDTS[type].operation },
       responses: {
         204: written,
@@ -227,7 +229,7 @@ const pieceWrite = {
   ...collection,
   right: 'write',
   query: EXPIRING_QUERY,
-  headers: { ...CONDITION_HEADERS, ...RETRY_HEADERS },
+  headers: { ...KEY_HEADERS, ...CONDITION_HEADERS, ...RETRY_HEADERS },
   body: PIECES,
   responses: { 204: written, 412: conditionFailed },
 } as const;
@@ -240,7 +242,7 @@ const COLLECTIONS: readonly Operation[] = [
     summary: 'Read a Redis collection of any size, in pieces',
     right: 'read',
     query: KEY_QUERY,
-    headers: TRACE_HEADERS,
+    headers: { ...KEY_HEADERS, ...TRACE_HEADERS },
     responses: {
       200: { description: 'One version.', headers: FENCING_HEADERS, content: { [LINES_TYPE]: COLLECTION_LINE } },
     },
@@ -263,7 +265,7 @@ const BATCHES: Operation = {
   responses: {
     200: {
       description: 'A result for each item, in the order and the format of the request.',
-      headers: EPOCH_HEADERS,
+      headers: { ...EPOCH_HEADERS, ...BUCKET_TTL_HEADERS },
       content: { [JSON_TYPE]: BATCH_RESULT, [LINES_TYPE]: ITEM_RESULT, [MESSAGE_PACK_TYPE]: BYTES },
     },
   },

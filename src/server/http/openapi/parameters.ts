@@ -96,7 +96,12 @@ export const FEED_QUERY = {
 
 export const TRACE_HEADERS = { traceparent: text('The W3C trace of the caller, which log lines name.') };
 
+export const KEY_HEADERS = {
+  'Quorate-Key': text('The key, percent-encoded. The request fails if a proxy has changed the key in the path.'),
+};
+
 export const READ_HEADERS = {
+  ...KEY_HEADERS,
   'If-None-Match': text('Respond with 304 if the `ETag` is one of these.'),
   ...TRACE_HEADERS,
 };
@@ -141,9 +146,15 @@ export const FENCING_HEADERS = {
   'Quorate-Fence': z.int().describe('In a linearizable bucket: a fencing token, which grows with every write.'),
 };
 
+export const BUCKET_TTL_HEADERS = {
+  'Quorate-Bucket-Ttl': text("The bucket's `ttl`, if it has one, with a read of values that expire."),
+};
+
 export const VALUE_HEADERS = {
   ...QUORUM_HEADERS,
   ...FENCING_HEADERS,
   'Last-Modified': text('When the newest value was written.'),
   Expires: text('When the value expires, if it does.'),
+  'Quorate-Expires': text('The same to the millisecond, in ISO 8601.'),
+  ...BUCKET_TTL_HEADERS,
 };

@@ -49,15 +49,23 @@ export const isKeyArea = (area: Area): boolean => area === 'kv' || area === 'typ
 /** Whether the area is for keys and values. */
 export const isDataArea = (area: Area): boolean => isKeyArea(area) || area === 'batch';
 
+interface KeyRequest {
+  readonly path: string;
+  readonly headers: { readonly key: string | undefined };
+}
+
 /** Errors: `bad-bucket`, `bad-key`, `key-too-long`. */
-export function kvAddress(path: string): ObjectAddress {
-  return addressAt(path, KV_PREFIX.length);
+export function kvAddress(request: KeyRequest): ObjectAddress {
+  return addressAt(request, KV_PREFIX.length);
 }
 
 /** The bucket begins at `at`, and the key after the next slash. Errors: `bad-bucket`, `bad-key`, `key-too-long`. */
-export function addressAt(path: string, at: number): ObjectAddress {
+export function addressAt({ path, headers }: KeyRequest, at: number): ObjectAddress {
   const slash = path.indexOf('/', at);
-  return { bucket: decodeBucket(path.slice(at, slash)), key: decodeKey(path.slice(slash + 1)) };
+  const address = { bucket: decodeBucket(path.slice(at, slash)), key: decodeKey(path.slice(slash + 1)) };
+  if (headers.key === undefined || decodeKey(headers.key) === address.key) return address;
+  const [sent, arrived] = [decodeKey(headers.key), address.key].map((key) => JSON.stringify(key));
+  throw badKey(`the key ${sent} of Quorate-Key has arrived as ${arrived}: a proxy must pass each path on unchanged`);
 }
 
 /** Errors: `bad-bucket`. */

@@ -110,7 +110,8 @@ describe('a key', () => {
     const usable = key.filter((text) => !text.split('/').some((segment) => segment === '.' || segment === '..'));
     fc.assert(
       fc.property(usable, (text) => {
-        expect(kvAddress(kvPath({ bucket: 'b', key: text }))).toEqual({ bucket: 'b', key: text });
+        const path = kvPath({ bucket: 'b', key: text });
+        expect(kvAddress({ path, headers: { key: undefined } })).toEqual({ bucket: 'b', key: text });
       }),
     );
   });
