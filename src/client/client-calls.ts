@@ -17,6 +17,7 @@ import { isConditional, isOfLinearizable, sentConditions } from './conditions.ts
 import { definedEntries } from './defined-fields.ts';
 import type { DegradeOptions } from './degrade/degrade-options.ts';
 import { Degrader } from './degrade/degrader.ts';
+import { keyHeader } from './key-header.ts';
 import { badResponse, documentOf, type NodeResponse, problemOf, writeProblemOf } from './requests/response.ts';
 import type { Transport, TransportRequest } from './requests/transport.ts';
 import type { KeyUse } from './routing/node-order.ts';
@@ -163,7 +164,9 @@ export class ClientCalls {
     return timeoutMs === undefined ? this.deadlineMs : timeoutMs + GRACE_MS;
   }
 
-  sendForKey(call: Call, options: DegradeOptions): Promise<NodeResponse> {
+  sendForKey(given: Call, options: DegradeOptions): Promise<NodeResponse> {
+    const header = keyHeader(given.use?.key);
+    const call = header === undefined ? given : { ...given, headers: { ...given.headers, ...header } };
     return options.degrade ? this.degrader.send(call, this.deadlineOf(call), options) : this.send(call);
   }
 
@@ -212,7 +215,7 @@ function writeHeaders(options: PutOptions): Readonly<Record<string, string>> {
   try {
     const headers = Object.fromEntries([
       ...texts.map(([name, text]) => [HEADER_OF[name], headerValue(name, text)]),
-      ...metaTexts.map(([name, text]) => [`quorate-meta-${name.toLowerCase()}`, headerValue(`meta.${name}`, text)]),
+      ...metaTexts.map(([name, text]) => [`quorate-meta-${name}`, headerValue(`meta.${name}`, text)]),
     ]);
     new Headers(headers);
     return headers;

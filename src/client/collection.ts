@@ -2,6 +2,7 @@ import { checkCall, type PutOptions, type ReadOptions } from './call-options.ts'
 import { type ClientCalls, type KeyTarget, queryString, type WriteId, writeOnce } from './client-calls.ts';
 import { ClientError } from './client-error.ts';
 import { reasonOf } from './http/reason-of.ts';
+import { keyHeader } from './key-header.ts';
 import type { KeyOrder } from './key-order.ts';
 import type { Credentials } from './requests/credentials.ts';
 import { whenAborted } from './requests/deadline.ts';
@@ -88,10 +89,11 @@ export class Collection {
   /** Asks one node after another. Undefined if the key has no value. */
   private async open(query: string, signal: AbortSignal) {
     const { nodes, target, credentials } = this;
+    const options = { waitMsMax: WAIT_MS_MAX, headers: keyHeader(target.key) };
     let failure: unknown;
     for (const url of nodes.urlsFor(target)) {
       try {
-        const { body } = await openStream(url, target.path + query, signal, credentials, { waitMsMax: WAIT_MS_MAX });
+        const { body } = await openStream(url, target.path + query, signal, credentials, options);
         nodes.served(url);
         return { url, body };
       } catch (error) {

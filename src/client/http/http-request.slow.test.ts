@@ -183,12 +183,6 @@ describe('a write', () => {
     expect(facts.node).toBe('meta-a: \xc3\xa9');
   });
 
-  it('has the last of metadata whose names differ only in case', async () => {
-    const { client } = await aNode((socket, text) => socket.write(ok(`Quorate-Node: ${text.match(/meta-a.*/gi)}\r\n`)));
-    const { facts } = await client.put('b', 'k', 'v', { meta: { A: '1', a: '2' } });
-    expect(facts.node).toBe('meta-a: 2');
-  });
-
   it('is not sent with a line break in a header', async () => {
     const { client, sockets } = await aNode((socket) => socket.write(ok()));
     await expect(client.put('b', 'k', 'v', { contentType: 'a\r\n' })).rejects.toMatchObject({ outcome: 'not_applied' });

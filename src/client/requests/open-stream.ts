@@ -16,6 +16,7 @@ export interface OpenStream {
 
 export interface StreamOptions {
   readonly document?: object;
+  readonly headers?: Readonly<Record<string, string>> | undefined;
   /** How long the node may be silent before it is probed. */
   readonly silenceMs?: number;
   /** How long it may hang after that. */
@@ -35,12 +36,12 @@ export async function openStream(
   target: string,
   signal: AbortSignal,
   credentials?: Credentials,
-  { document, silenceMs = 1000, hangMsMax = 10_000, waitMsMax }: StreamOptions = {},
+  { document, headers: given, silenceMs = 1000, hangMsMax = 10_000, waitMsMax }: StreamOptions = {},
 ): Promise<OpenStream> {
   signal.throwIfAborted();
   const connections = new ConnectionPool(url, credentials);
   const probe = new HealthProbe(connections, () => {});
-  const headers = { connection: 'close' };
+  const headers = { ...given, connection: 'close' };
   const message =
     document === undefined
       ? { method: 'GET', target, headers }
