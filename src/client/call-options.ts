@@ -104,6 +104,7 @@ export interface PutOptions extends DeleteOptions {
   readonly ifAbsent?: boolean | undefined;
   /** Default `application/json` for `{ json }`, otherwise `application/octet-stream`. */
   readonly contentType?: string | undefined;
+  /** Names are stored in lower case, so a name with a capital letter is rejected. */
   readonly meta?: Readonly<Record<string, string>> | undefined;
   /** Time to live: `30s`, `15m`, `12h`, `30d`. Default: the bucket's. */
   readonly ttl?: string | undefined;
@@ -157,8 +158,9 @@ export interface UpdateOptions
   extends Omit<ReadOptions, 'dot'>,
     Omit<PutOptions, 'context' | 'idempotencyKey' | 'ifMatch' | 'ifAbsent' | 'writeR'> {
   /**
-   * Keeps the expiry and `meta` of the value: of siblings, the latest expiry and all metadata. `ttl`, `expires` and the
-   * entries of `meta` take precedence. Default false: like a put, the update replaces both.
+   * True: keeps the expiry, unless `ttl` or `expires` is set; of siblings, the latest. False: like a put, the update
+   * replaces the expiry and all metadata, to which `meta` otherwise only adds. Without `keep`, `ttl` and `expires`, the
+   * bucket's `ttl` applies. If it has none, the update of a value that expires fails.
    */
   readonly keep?: boolean | undefined;
   /**
@@ -292,6 +294,7 @@ export const RESULT_FIELDS = namesOf<
   'meta',
   'lastModified',
   'expires',
+  'expiresMs',
   'type',
   'operation',
   'tooLarge',
@@ -358,6 +361,7 @@ export function checkConditions(options: object, kind: keyof typeof UNSUPPORTED)
   checkDegrade(given);
   if (kind === 'read') return;
   checkBoolean('keepTtl', given.keepTtl);
+  checkMetaNames(given.meta ?? {});
   if (given.keep && kind !== 'update') throw badOption('keep: expected none, since only update reads what it replaces');
   // This is usually the `etag` of a missing value. Without its precondition the write would replace anything.
   if ('ifMatch' in options && typeof ifMatch !== 'string')
@@ -377,6 +381,12 @@ export function rejectUnknown(options: object, known: readonly string[], ignored
     const advice = guess === undefined ? `expected ${known.join(', ')}` : `did you mean "${guess}"?`;
     throw badOption(`there is no option "${name}": ${advice}`);
   }
+}
+
+function checkMetaNames(meta: object): void {
+  const name = Object.keys(meta).find((one) => /[A-Z]/.test(one));
+  if (name !== undefined)
+    throw badOption(`meta.${name}: expected a name in lower case, since it would be read as ${name.toLowerCase()}`);
 }
 
 function checkBoolean(name: string, value: unknown): void {

@@ -7,7 +7,7 @@ export interface ProblemFields {
    * itself finds: `unreachable` (nothing was sent), `no-answer` (the connection broke or the call timed out), `aborted`
    * (by the call's `signal`), `bad-answer` (not Quorate's), `incomplete` (of a listing), `missing` and `siblings` (of a
    * result that is read as one value), and the server's `bad-...` for arguments that were not sent at all, and for a
-   * value that is not the JSON it is read as.
+   * value that is not the JSON it is read as. `not-idempotent` is about the function of an update.
    */
   readonly code: string;
   readonly title: string;

@@ -278,9 +278,11 @@ export class QuorateClient extends ClusterAdmin {
   /**
    * Read-modify-write: reads a key, and writes what `next` returns for its values: none, one, or siblings to be merged.
    * Returning `DELETE` deletes the key; returning `UNCHANGED` writes nothing. After a concurrent write, `next` is called
-   * again with all present values. In an ordinary bucket these include its own result, so it must be idempotent.
+   * again with all present values. In an ordinary bucket these include its own result, so it must be idempotent,
+   * which further calls check.
    *
-   * Returns what is stored in the end. Errors: `conflict` if there was a concurrent write in each attempt.
+   * Returns what is stored in the end. Errors: `conflict` if there was a concurrent write in each attempt;
+   * `not-idempotent`; `bad-body` if `next` returns nothing for a value; `bad-parameter`, see {@link UpdateOptions.keep}.
    * @example await client.update('scores', 'ada', (all) => Math.max(42, ...all.map((one) => one.json<number>())));
    */
   update<Next extends UpdateFunction>(

@@ -20,6 +20,8 @@ export interface AnswerFacts {
   readonly quorum?: string;
   readonly epoch?: number;
   readonly node?: string;
+  /** The bucket's `ttl`, if it has one, with a read of values that expire. */
+  readonly bucketTtl?: string;
   /** Set if the option `degrade` has lowered the quorum to one replica. */
   readonly degraded?: true;
 }
@@ -68,6 +70,8 @@ export interface ValueResult extends WriteResult, Content {
   readonly lastModified?: string;
   /** When the value expires, an HTTP date. Missing: never. */
   readonly expires?: string;
+  /** The same in milliseconds since 1970: an HTTP date has only whole seconds. */
+  readonly expiresMs?: number;
 }
 
 /** One of several concurrent values. */
@@ -129,6 +133,7 @@ export function factsOf({ headers, isDegraded }: NodeResponse): AnswerFacts {
     quorum: headers.get('quorate-quorum'),
     epoch: epoch === undefined ? undefined : Number(epoch),
     node: headers.get('quorate-node'),
+    bucketTtl: headers.get('quorate-bucket-ttl'),
     degraded: isDegraded || undefined,
   });
 }
@@ -153,11 +158,16 @@ function valueResult(response: NodeResponse, path: string): ValueResult {
     contentType: headerText(headers.get('content-type') ?? 'application/octet-stream'),
     meta: Object.fromEntries(meta.map(([name, value]) => [name.slice(META_PREFIX.length), headerText(value)])),
     ...definedFields({ lastModified: headers.get('last-modified'), expires: headers.get('expires') }),
+    ...exactExpiry(headers.get('quorate-expires')),
     ...common,
     context: valueContext(common.context, path),
   } as const;
   return withContent(fields, path);
 }
+
+/** `time`: ISO 8601, if the value expires. */
+export const exactExpiry = (time: unknown): Pick<ValueResult, 'expiresMs'> =>
+  typeof time === 'string' ? { expiresMs: Date.parse(time) } : {};
 
 function siblingsResult(response: NodeResponse, path: string): SiblingsResult {
   const siblings = siblingsOf(fieldsOf(jsonOf(response)).siblings, response, path);

@@ -1,5 +1,7 @@
-import { describe, expect, it } from 'vitest';
-import { encodeValue } from './stored-value.ts';
+import { runInNewContext } from 'node:vm';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { sentItem } from './many-keys/batch.ts';
+import { bytesOf, encodeValue } from './stored-value.ts';
 
 const BYTES = Uint8Array.of(65, 66, 67, 68);
 
@@ -84,12 +86,66 @@ describe('a value to store', () => {
   });
 });
 
+describe('a value of a simulated browser', () => {
+  function installed<Class extends new () => object>(name: string, type: Class): object {
+    vi.stubGlobal(name, type);
+    onTestFinished(() => void vi.unstubAllGlobals());
+    return new type();
+  }
+
+  it('is stored with its content if it is a Blob that can be read', async () => {
+    class Readable {
+      readonly type = 'text/css';
+      readonly arrayBuffer = async () => BYTES.buffer;
+    }
+    expect(await bytesOf(encodeValue(installed('Blob', Readable)))).toEqual({ body: BYTES, contentType: 'text/css' });
+  });
+
+  it.each(['Blob', 'FormData'])('is refused if it is a %s that cannot', async (name) => {
+    const value = installed(name, class {});
+    const error = { code: 'bad-body', message: expect.stringContaining('test environment') };
+    await expect(bytesOf(encodeValue(value))).rejects.toMatchObject(error);
+  });
+});
+
+class Price {
+  readonly #cents = 4711;
+  format(): string {
+    return `${this.#cents}`;
+  }
+}
+
+class Offer extends Price {
+  readonly name = 'tea';
+}
+
+/** As compilers for older targets write a private field. */
+class CompiledPrice {
+  static readonly centsOf = new WeakMap<object, number>();
+  get cents(): number | undefined {
+    return CompiledPrice.centsOf.get(this);
+  }
+}
+
+class Line {
+  readonly count = 2;
+  get total(): number {
+    return this.#times(3);
+  }
+  #times(price: number): number {
+    return this.count * price;
+  }
+}
+
 describe('a document', () => {
   it.each([
     [{ items: ['milk'], note: undefined }, '{"items":["milk"]}'],
     [null, 'null'],
     [{ none: { toJSON: () => null } }, '{"none":null}'],
     ['text', '"text"'],
+    [[new Line(), new (class {})()], '[{"count":2},{}]'],
+    [Object.assign(new Price(), { toJSON: () => 4711 }), '4711'],
+    [runInNewContext('({ other: {} })'), '{"other":{}}'],
     [[new Date(0), {}], '["1970-01-01T00:00:00.000Z",{}]'],
   ])('is stored as JSON', async (json, text) => {
     expect(await sent({ json })).toEqual([text, 'application/json']);
@@ -103,11 +159,22 @@ describe('a document', () => {
     ['NaN', { price: Number.NaN }, /JSON cannot express NaN/],
     ['a Map', { items: new Map([['milk', 1]]) }, /JSON cannot express Map/],
     ['a Promise', Promise.resolve({}), /JSON cannot express Promise/],
+    ['a class with private fields', [new Price()], /private fields of Price: .*toJSON/],
+    ['one that also has public fields', new Offer(), /private fields of Offer/],
+    ['one that has only getters', new CompiledPrice(), /private fields of CompiledPrice/],
+    ['an invalid Date', { at: new Date('soon') }, /JSON cannot express an invalid Date/],
+    ['an Error with a code', Object.assign(new Error('declined'), { code: 1 }), /JSON cannot express Error/],
+    ['bytes', { bytes: BYTES }, /JSON cannot express Uint8Array/],
     ['a BigInt', { count: 1n }, /BigInt/],
     ['a cycle', circular, /circular structure/],
     ['a hole', { items: new Array(1) }, /JSON cannot express undefined/],
   ])('cannot hold %s', (_name, json, message) => {
     const expected = { code: 'bad-body', outcome: 'not_applied', message: expect.stringMatching(message) };
     expect(() => encodeValue({ json })).toThrow(expect.objectContaining(expected));
+  });
+
+  it('is checked in the map of a batch too', () => {
+    const operation = { update: { price: { assign: new Price() } } };
+    expect(() => sentItem('b', { op: 'update', key: 'k', type: 'map', operation })).toThrow('private fields');
   });
 });

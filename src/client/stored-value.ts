@@ -3,6 +3,7 @@ import { isWellFormed } from '../core/bytes.ts';
 import { ExactNumber, stringifyExact } from '../core/text/exact-json.ts';
 import { messageOf } from '../platform/contracts/errors.ts';
 import { badArgument, type ClientError } from './client-error.ts';
+import { hasPrivateState } from './private-state.ts';
 
 /**
  * Text is stored as UTF-8, a number or boolean as its text, bytes as they are, and the content of `json` as a JSON
@@ -62,12 +63,25 @@ export function hasBytes(encoded: EncodedValue): encoded is EncodedBytes {
   return encoded.body instanceof Uint8Array;
 }
 
+/** Errors: `bad-body` for the objects of a simulated browser, such as jsdom, that cannot be read. */
 export async function bytesOf(encoded: EncodedValue): Promise<EncodedBytes> {
   if (hasBytes(encoded)) return encoded;
-  const response = new Response(encoded.body);
-  const contentType = encoded.contentType ?? response.headers.get('content-type');
-  return { body: new Uint8Array(await response.arrayBuffer()), ...(contentType === null ? {} : { contentType }) };
+  const { body } = encoded;
+  // A simulated browser has a `Uint8Array` of its own, of which a Buffer is no instance.
+  if (ArrayBuffer.isView(body)) return { ...encoded, body: new Uint8Array(body) };
+  // `Response` turns the objects of other implementations into texts such as `[object Blob]`.
+  if (body instanceof Blob) {
+    if (typeof body.arrayBuffer !== 'function') throw unreadable('Blob');
+    return { body: new Uint8Array(await body.arrayBuffer()), ...(body.type === '' ? {} : { contentType: body.type }) };
+  }
+  const response = new Response(body);
+  const contentType = response.headers.get('content-type') ?? '';
+  if (contentType.startsWith('text/plain')) throw unreadable(nameOf(body));
+  return { body: new Uint8Array(await response.arrayBuffer()), contentType };
 }
+
+const unreadable = (name: string): ClientError =>
+  badValue(new TypeError(`this ${name} is not Node's own: pass text or bytes, or use the test environment "node"`));
 
 function isDocument(value: unknown): value is { readonly json: unknown } {
   // Checks `json` first: the keys of bytes are their indexes, and listing them all would create a string for each byte.
@@ -118,12 +132,18 @@ function isPlain(value: unknown, levels = PLAIN_LEVELS_MAX): boolean {
 function rejectLossy(this: unknown, field: string, value: unknown): unknown {
   const mayBeLeftOut = field !== '' && !Array.isArray(this);
   if (isLost(value, mayBeLeftOut)) throw new TypeError(`JSON cannot express ${nameOf(value)}`);
+  // A replacer gets the result of `toJSON`, which is null for an invalid Date.
+  if (value === null && types.isDate(givenIn(this, field))) throw new TypeError('JSON cannot express an invalid Date');
+  if (typeof value === 'object' && value !== null && hasPrivateState(value))
+    throw new TypeError(`JSON cannot express the private fields of ${value.constructor.name}: give it a method toJSON`);
   return value;
 }
 
-/** Like {@link rejectLossy}. A replacer gets the result of `toJSON`, which is null for an invalid Date. */
+const givenIn = (holder: unknown, field: string): unknown => (holder as Readonly<Record<string, unknown>>)[field];
+
+/** Like {@link rejectLossy}, and for any other value whose `toJSON` returns null. */
 function rejectHiddenNull(this: unknown, field: string, value: unknown): unknown {
-  const given = (this as Readonly<Record<string, unknown>>)[field];
+  const given = givenIn(this, field);
   if (value !== null || given === null) return rejectLossy.call(this, field, value);
   const name = types.isDate(given) ? 'an invalid Date' : 'a value whose toJSON returns null';
   throw new TypeError(`${JSON.stringify(field)} is ${name}: pass null if you mean that`);
@@ -133,7 +153,8 @@ function rejectHiddenNull(this: unknown, field: string, value: unknown): unknown
 function isLost(value: unknown, mayBeLeftOut: boolean): boolean {
   if (typeof value === 'number') return !Number.isFinite(value);
   if (typeof value !== 'object') return ['undefined', 'function', 'symbol'].includes(typeof value) && !mayBeLeftOut;
-  // A Map, a Promise, an Error ...: their content is not in fields.
+  if (types.isNativeError(value) || ArrayBuffer.isView(value) || types.isMap(value) || types.isSet(value)) return true;
+  // A Promise, a RegExp ...: their content is not in fields.
   return value !== null && !/^(Array|Object)$/.test(nameOf(value)) && Object.keys(value).length === 0;
 }
 

@@ -68,7 +68,8 @@ describe('update', () => {
       if (seen.length === 1) await client.put('carts', '42', { json: ['eggs'] });
       return adding('milk')(carts);
     });
-    expect(seen).toEqual([[], [['eggs'], ['milk']]]);
+    // The last call checks that the function is idempotent.
+    expect(seen).toEqual([[], [['eggs'], ['milk']], [['eggs', 'milk']]]);
     expect(last.kind === 'value' && last.json()).toEqual(['eggs', 'milk']);
   });
 

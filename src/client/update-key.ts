@@ -2,10 +2,11 @@ import { setTimeout } from 'node:timers/promises';
 import { jitteredBackoffMs } from '../core/backoff.ts';
 import { bufferOf } from '../core/bytes.ts';
 import { type WriteId, writeOnce } from './client-calls.ts';
-import { ClientError, hasCode, undefinedOn, withOutcome } from './client-error.ts';
+import { badArgument, ClientError, hasCode, undefinedOn, withOutcome } from './client-error.ts';
 import { isOfLinearizable, isOfOneVersion } from './conditions.ts';
+import { type Application, type Change, isIdempotent, notIdempotent } from './idempotence.ts';
 import type { Content, ReadResult, Sibling, ValueResult } from './results.ts';
-import { encodeValue, type StoredValue } from './stored-value.ts';
+import { bytesOf, type EncodedBytes, encodeValue, type StoredValue } from './stored-value.ts';
 import type { UpdateQueues } from './update-queues.ts';
 
 /** What the function of an update returns to leave the key as it is. */
@@ -14,7 +15,7 @@ export const UNCHANGED: unique symbol = Symbol.for('quorate.unchanged');
 /** What the function of an update returns to delete the key. */
 export const DELETE: unique symbol = Symbol.for('quorate.delete');
 
-/** Undefined deletes the key too, with a warning. */
+/** Undefined is an error, unless the key has no value. */
 export type NextValue = StoredValue | typeof DELETE | typeof UNCHANGED | undefined;
 
 export type UpdateFunction = (values: readonly Content[]) => NextValue | Promise<NextValue>;
@@ -29,7 +30,7 @@ export type UpdateResult<Next extends UpdateFunction> =
 export interface UpdateCalls {
   read(): Promise<ReadResult>;
   /** Returns what the coordinator holds after a put; `missing` after a delete. */
-  write(value: StoredValue | undefined, replaced: ReadResult, name: WriteId): Promise<ReadResult>;
+  write(value: EncodedBytes | undefined, replaced: ReadResult, name: WriteId): Promise<ReadResult>;
   /** Lets later calls for the key pass this update. Without that, it would wait for ever for any of them. */
   readonly admitLaterCalls?: () => void;
   readonly signal?: AbortSignal | undefined;
@@ -83,6 +84,11 @@ async function runRounds(next: UpdateFunction, calls: UpdateCalls, lineUp: () =>
   const untilMs = performance.now() + CONTENDED_MS;
   const hasTime = (): boolean =>
     calls.attempts === undefined && isOfLinearizable(read.context) && performance.now() < untilMs;
+  const apply = (values: readonly Content[]) => changeBy(next, values, calls);
+  const requireIdempotent = async (application: Application): Promise<void> => {
+    if (!(await isIdempotent(apply, application))) throw notIdempotent(lastStored !== undefined);
+  };
+  let lastStored: Application | undefined;
   for (let round = 0; ; round++) {
     const beganMs = performance.now();
     const isLast = round + 1 >= attempts;
@@ -93,13 +99,10 @@ async function runRounds(next: UpdateFunction, calls: UpdateCalls, lineUp: () =>
       await lineUp();
       return calls.read();
     };
-    const result = next(valuesOf(read));
-    // An async function may call the client for this very key.
-    if (typeof Object(result).then === 'function') calls.admitLaterCalls?.();
-    const returned = await result;
-    const value = returned === DELETE ? undefined : returned;
-    if (value === UNCHANGED || (value === undefined && read.kind === 'missing')) return read;
-    if (returned === undefined) warnOfDelete();
+    const values = valuesOf(read);
+    const change = await apply(values);
+    if (change === 'none') return read;
+    const value = change === 'delete' ? undefined : change;
     const write = (name: WriteId): Promise<ReadResult> => calls.write(value, read, name);
     if (isOfLinearizable(read.context)) {
       const written = await compareAndSet(write, read.context);
@@ -109,11 +112,15 @@ async function runRounds(next: UpdateFunction, calls: UpdateCalls, lineUp: () =>
     }
     // Another client has merged what this call wrote before. Writing it again would only disturb others that merge.
     if (round > 0 && isStored(value, read)) return read;
+    if (read.kind === 'siblings' || lastStored !== undefined) await requireIdempotent({ values, change });
+    // At a bound, such as a stock of 0, the second application of a decrement looks idempotent, but the first does not.
+    if (lastStored !== undefined) await requireIdempotent(lastStored);
     const written = await (isLast ? writeOnce(write) : undefinedOn('sibling-limit', writeOnce(write)));
     if (written === undefined) {
       read = await readAfterLoss();
       continue;
     }
+    lastStored = { values, change };
     // This response lacks concurrent writes through another owner. The client that reads last sees both.
     const stored = written.kind === 'siblings' ? written : await calls.read();
     if (stored.kind !== 'siblings' && written.kind === 'value') return written;
@@ -124,17 +131,18 @@ async function runRounds(next: UpdateFunction, calls: UpdateCalls, lineUp: () =>
   }
 }
 
-let hasWarned = false;
-
-/** A bare `return` looks as if it left the key as it is. */
-function warnOfDelete(): void {
-  if (hasWarned) return;
-  hasWarned = true;
-  const advice = 'Return DELETE if that is intended, or UNCHANGED to keep the value.';
-  process.emitWarning(
-    `The function of an update has returned undefined, which deletes the key. ${advice}`,
-    'QuorateWarning',
-  );
+/** Errors: those of the function; `bad-body`. */
+async function changeBy(next: UpdateFunction, values: readonly Content[], calls: UpdateCalls): Promise<Change> {
+  const result = next(values);
+  // An async function may call the client for this very key.
+  if (typeof Object(result).then === 'function') calls.admitLaterCalls?.();
+  const returned = await result;
+  if (returned === UNCHANGED) return 'none';
+  if (returned !== DELETE && returned !== undefined) return bytesOf(encodeValue(returned));
+  if (values.length === 0) return 'none';
+  if (returned === DELETE) return 'delete';
+  const advice = 'return the new value, DELETE to delete the key, or UNCHANGED to leave it';
+  throw badArgument('bad-body', 'Bad value', `the function of the update has returned nothing: ${advice}`);
 }
 
 /**
@@ -188,8 +196,6 @@ async function pause(pauseMs: number, signal: AbortSignal | undefined): Promise<
   await setTimeout(pauseMs, undefined, signal === undefined ? {} : { signal }).catch(() => {});
 }
 
-function isStored(value: StoredValue | undefined, read: ReadResult): boolean {
-  if (value === undefined || read.kind !== 'value') return false;
-  const { body } = encodeValue(value);
-  return body instanceof Uint8Array && bufferOf(body).equals(read.value);
+function isStored(value: EncodedBytes | undefined, read: ReadResult): boolean {
+  return value !== undefined && read.kind === 'value' && bufferOf(value.body).equals(read.value);
 }

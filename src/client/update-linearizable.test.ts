@@ -21,16 +21,14 @@ async function start(write: (count: number) => CannedAnswer, read: CannedAnswer 
   return { client: new QuorateClient([node.address]), writes };
 }
 
-it('deletes with DELETE, and warns once when undefined deletes a value', async () => {
-  const warnings = vi.spyOn(process, 'emitWarning').mockReturnValue();
-  onTestFinished(() => warnings.mockRestore());
-  await (await start(() => VALUE, MISSING)).client.update('b', 'k', () => undefined);
+it('deletes with DELETE, and never because the function has returned nothing', async () => {
+  const missing = await start(() => VALUE, MISSING);
+  expect(await missing.client.update('b', 'k', () => undefined)).toMatchObject({ kind: 'missing' });
   const { client, writes } = await start(() => ({ status: 204, headers: { 'quorate-quorum': 'w=2/2' } }));
+  const error = { code: 'bad-body', outcome: 'not_applied', message: expect.stringMatching(/DELETE.*UNCHANGED/) };
+  await expect(client.update('b', 'k', () => undefined)).rejects.toMatchObject(error);
+  expect([...missing.writes(), ...writes()]).toEqual([]);
   expect(await client.update('b', 'k', () => DELETE)).toMatchObject({ kind: 'missing' });
-  expect(warnings).not.toHaveBeenCalled();
-  for (const _ of [1, 2]) await client.update('b', 'k', () => undefined);
-  expect(writes()).toHaveLength(3);
-  expect(warnings.mock.calls).toEqual([[expect.stringContaining('Return DELETE'), 'QuorateWarning']]);
 });
 
 describe('a 412 after an unknown outcome', () => {

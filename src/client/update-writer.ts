@@ -2,17 +2,16 @@ import type { UpdateOptions } from './call-options.ts';
 import type { ClientCalls, KeyTarget } from './client-calls.ts';
 import { keptOptions } from './kept-options.ts';
 import { readResult } from './results.ts';
-import { encodeValue } from './stored-value.ts';
-import { type UpdateCalls, valuesOf } from './update-key.ts';
+import type { UpdateCalls } from './update-key.ts';
 
 /** The write of an update: it replaces what the update has read. */
 export function updateWriter(calls: ClientCalls, target: KeyTarget, options: UpdateOptions): UpdateCalls['write'] {
   return async (value, replaced, name) => {
-    const [method, encoded] = value === undefined ? (['DELETE'] as const) : (['PUT', encodeValue(value)] as const);
-    const kept = options.keep ? keptOptions(options, valuesOf(replaced)) : options;
+    const method = value === undefined ? 'DELETE' : 'PUT';
+    const kept = value === undefined ? options : keptOptions(options, replaced);
     const sent = { ...kept, context: replaced.context, ...name };
     const returnsValue = method === 'PUT';
-    const response = await calls.write(method, { ...target, prefersFirstOwner: true }, sent, encoded, returnsValue);
+    const response = await calls.write(method, { ...target, prefersFirstOwner: true }, sent, value, returnsValue);
     return readResult(response, `${target.bucket}/${target.key}`);
   };
 }

@@ -28,6 +28,7 @@ import {
 } from '../requests/response.ts';
 import {
   contentOf,
+  exactExpiry,
   factsOf,
   type ReadResult,
   siblingOf,
@@ -76,19 +77,22 @@ export interface FailedResult {
 
 /**
  * Returns the results of a batch if no item has failed. Otherwise throws a {@link ClientError} with the code of the
- * first failure, which is its `cause`. Its `outcome` is that of the whole batch: `unknown` if any write was, or may
- * have been, applied.
+ * first failure, which is its `cause`. Its message counts the items that were written, and its `outcome` is that of the
+ * whole batch: `unknown` if any write was, or may have been, applied.
  */
 export function throwIfFailed(results: readonly BatchResult[]): readonly (ReadResult | WrittenResult)[] {
   const errors = results.flatMap((result) => (result.kind === 'failed' ? [result.error] : []));
   const [first] = errors;
   if (first === undefined) return results.filter((result) => result.kind !== 'failed');
   const index = results.findIndex(({ kind }) => kind === 'failed');
-  const title = `${errors.length} of ${results.length} items failed, the first at index ${index}`;
+  const written = results.filter(({ kind }) => kind === 'written').length;
+  const title = `${errors.length} of ${results.length} items failed, ${written} written. The first failure, at index ${index}`;
+  // What the node says about one item would read as a claim about the batch.
+  const detail = first.problem.detail.replace(/[;:] nothing was (?:stored|changed)/, '');
   const outcomes = errors.flatMap(({ outcome }) => outcome ?? []);
-  const mayBeApplied = outcomes.includes('unknown') || results.some(({ kind }) => kind === 'written');
+  const mayBeApplied = outcomes.includes('unknown') || written > 0;
   const outcome = mayBeApplied ? 'unknown' : outcomes[0];
-  throw new ClientError({ ...first.problem, title, ...definedFields({ outcome }) }, { cause: first });
+  throw new ClientError({ ...first.problem, title, detail, ...definedFields({ outcome }) }, { cause: first });
 }
 
 export interface SentItem extends Partial<CrdtOperation>, Pick<VersionOptions, 'idempotencyKey'> {
@@ -146,6 +150,8 @@ export function sentItem(bucket: string, item: BatchItem): SentItem | Promise<Se
   checkBucketAndKey(bucket, key);
   if (op === 'get') return { op, key };
   if (op === 'delete') return deleteItem(key, item);
+  // MessagePack would lose the same values as JSON does.
+  if (op === 'update' && item.type === 'map') encodeValue({ json: item.operation });
   if (op === 'update') return updateItem(key, item, item);
   if (op !== 'put') return patchItem(key, item);
   const encoded = encodeValue(item.value);
@@ -240,7 +246,14 @@ function resultOf(
     const content = contentOf(fields, response);
     const dates = definedFields({ lastModified: httpDateOf(lastModified), expires: httpDateOf(expires) });
     return withContent(
-      { kind: 'value' as const, ...content, ...dates, ...common, context: valueContext(context, path) },
+      {
+        kind: 'value' as const,
+        ...content,
+        ...dates,
+        ...exactExpiry(expires),
+        ...common,
+        context: valueContext(context, path),
+      },
       path,
     );
   }

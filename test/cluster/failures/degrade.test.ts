@@ -131,7 +131,7 @@ it('every kind of call is degraded beside two frozen nodes, and only the first o
   const callAll = async (key: string): Promise<void> => {
     expect(await client.put('carts', key, 'a', options)).toMatchObject(degraded);
     expect(await client.touch('carts', key, { ...options, ttl: '1h' })).toMatchObject(degraded);
-    const updated = await client.update('carts', key, ([value]) => `${value?.text()}b`, options);
+    const updated = await client.update('carts', key, ([value]) => `${value?.text()}b`, { ...options, keep: true });
     expect([updated.text(), updated.facts.degraded]).toEqual(['ab', true]);
     expect(await client.delete('carts', key, options)).toMatchObject(degraded);
     expect(await client.get('carts', key, options)).toMatchObject({ kind: 'missing', ...degraded });

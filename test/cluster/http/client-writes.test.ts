@@ -1,8 +1,9 @@
 /** The client's retries, the outcomes of its failed writes, and what an update keeps. */
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import type { ClientOptions } from '../../../src/client/call-options.ts';
+import type { ClientOptions, UpdateOptions } from '../../../src/client/call-options.ts';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
+import { DELETE } from '../../../src/client/update-key.ts';
 import { closedAddress, listenAlone } from '../../support/canned-server.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
@@ -69,7 +70,7 @@ describe.each(['plain', 'latest', 'strict'])('in the bucket %s', (bucket) => {
     const update = (options: object) => client.update(bucket, 'kept', () => 'v', { keep: true, ...options });
     expect(await update({})).toHaveProperty('expires');
     await update({ expires: SOONER, meta: { a: 'é', b: '1' } });
-    expect(await update({ meta: { B: '2' } })).toMatchObject({ expires: SOONER, meta: { a: 'é', b: '2' } });
+    expect(await update({ meta: { b: '2' } })).toMatchObject({ expires: SOONER, meta: { a: 'é', b: '2' } });
     expect(await update({ ttl: '1h' })).not.toMatchObject({ expires: SOONER });
     expect(await update(await update({ expires: 'never' }))).not.toHaveProperty('expires');
     expect(await update({ keep: false })).toHaveProperty('meta', {});
@@ -94,6 +95,60 @@ it('an update keeps the latest expiry of siblings, and all their metadata', asyn
   await client.put('plain', 'siblings', 'b', { context, expires: SOONER, meta: { b: '2' } });
   const merged = await client.update('plain', 'siblings', () => 'ab', { keep: true });
   expect(merged).toMatchObject({ expires: LATER, meta: { a: '1', b: '2' } });
+});
+
+describe.each([false, true])('an update (batch: %s)', (batch) => {
+  const expires = new Date('2090-01-01T00:00:00.789Z');
+  const meta = { user: 'ann' };
+  const update = (bucket: string, options: UpdateOptions = {}) =>
+    new QuorateClient([cluster.url('n1')], { batch }).update(bucket, 'session', () => 'new', options);
+  /** Two calls at once, so that their reads share a batch. */
+  async function updateTwo(bucket: string, options: UpdateOptions = {}) {
+    const one = new QuorateClient([cluster.url('n1')], { batch });
+    for (const key of ['a', 'b']) await client.put(bucket, `two/${key}`, 'old', { expires, meta });
+    await Promise.all(['a', 'b'].map((key) => one.update(bucket, `two/${key}`, () => 'new', options)));
+    return (await client.list(bucket, { prefix: 'two/', values: true })).entries.flatMap(({ siblings }) => siblings);
+  }
+
+  it('keeps metadata', async () => {
+    await client.put('unset', 'session', 'old', { meta });
+    expect(await update('unset', { meta: { theme: 'dark' } })).toHaveProperty('meta', { ...meta, theme: 'dark' });
+  });
+
+  it('fails before it writes if nothing says what becomes of the expiry', async () => {
+    await client.put('unset', 'session', 'old', { expires });
+    const message = expect.stringMatching(/keep: true.*expires/);
+    await expect(update('unset')).rejects.toMatchObject({ code: 'bad-parameter', outcome: 'not_applied', message });
+    expect(await client.get('unset', 'session')).toMatchObject({ value: new TextEncoder().encode('old') });
+    expect(await client.update('unset', 'session', () => DELETE)).toMatchObject({ kind: 'missing' });
+  });
+
+  it.each([{ expires: 'never' }, { keep: false }, { ttl: '1h' }])('replaces the expiry with %j', async (options) => {
+    await client.put('unset', 'session', 'old', { expires });
+    expect(await update('unset', options)).not.toMatchObject({ expires: expires.toUTCString() });
+  });
+
+  it.each(['plain', 'strict'])('renews the ttl of the bucket %s', async (bucket) => {
+    const renewed = { meta, expires: expect.not.stringContaining('2090') };
+    expect(await updateTwo(bucket)).toMatchObject([renewed, renewed]);
+  });
+
+  it.each(['unset', 'strict'])('keeps the expiry to the millisecond in %s', async (bucket) => {
+    const kept = { expires: expires.toISOString() };
+    expect(await updateTwo(bucket, { keep: true })).toMatchObject([kept, kept]);
+  });
+});
+
+it('a name of metadata that would not be read back is rejected', async () => {
+  const meta = { userId: '7' };
+  for (const write of [
+    () => client.put('plain', 'named', 'v', { meta }),
+    () => client.post('plain', 'v', { meta }),
+    () => client.update('plain', 'named', () => 'v', { meta }),
+    () => client.batch('plain', [{ op: 'put', key: 'named', value: 'v', meta }]),
+  ])
+    await expect(write()).rejects.toThrow('meta.userId: expected a name in lower case');
+  expect(await client.get('plain', 'named')).toMatchObject({ kind: 'missing' });
 });
 
 it('options that would have no effect are rejected', async () => {
