@@ -86,10 +86,13 @@ export async function namesIn(folder: string): Promise<readonly string[]> {
   }
 }
 
-/** Creates a folder and its missing parents, so that they survive a power cut. */
+/** The mode of every new folder with data. Inner ones need it too, because a data folder may be a mount point. */
+export const PRIVATE_FOLDER = 0o700;
+
+/** Creates a folder and its missing parents, so that only their owner can read them, and they survive a power cut. */
 export async function makeFolder(folder: string): Promise<void> {
   const path = resolve(folder);
-  const first = await mkdir(path, { recursive: true });
+  const first = await mkdir(path, { recursive: true, mode: PRIVATE_FOLDER });
   if (first === undefined) return;
   for (let made = path; made.length >= first.length; made = dirname(made)) await syncFolder(dirname(made));
 }

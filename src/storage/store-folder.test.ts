@@ -58,6 +58,14 @@ async function rejection(opening: Promise<StorageEngine>): Promise<FatalError> {
 }
 
 describe('a data folder', () => {
+  it('can be read only by its owner, and so can the data in a folder that existed', async () => {
+    await chmod(base, 0o755);
+    for (const folder of [base, join(base, 'data', 'n1')]) await (await openFolder(folder)).close();
+    const modeOf = async (name: string) => (await stat(join(base, name))).mode & 0o777;
+    for (const name of ['log', 'state', 'data', 'data/n1']) expect(await modeOf(name), name).toBe(0o700);
+    expect(await modeOf('.')).toBe(0o755);
+  });
+
   it('is created with all that is above it', async () => {
     const folder = join(base, 'a', 'b');
     const store = await openFolder(folder);

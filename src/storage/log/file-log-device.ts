@@ -3,7 +3,7 @@ import { type FileHandle, mkdir, open, readdir, rename, rm } from 'node:fs/promi
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { LogDevice, LogSegment } from '../devices.ts';
-import { checkSpace, isNoSpace, namesIn, syncFolder, writeContent, writeZeros } from '../disk.ts';
+import { checkSpace, isNoSpace, namesIn, PRIVATE_FOLDER, syncFolder, writeContent, writeZeros } from '../disk.ts';
 import { pageStart, unwritten, WholePages } from './whole-pages.ts';
 
 /** The log as numbered files in one folder, such as `0000000000000001.log`. Unfinished ones end in `.new`. */
@@ -16,7 +16,7 @@ export class FileLogDevice implements LogDevice {
   ) {}
 
   static async open(folder: string, segmentBytes: number): Promise<FileLogDevice> {
-    await mkdir(folder, { recursive: true });
+    await mkdir(folder, { recursive: true, mode: PRIVATE_FOLDER });
     await removeHalfCreated(folder);
     return new FileLogDevice(folder, segmentBytes);
   }

@@ -9,6 +9,7 @@ import {
   copyOnWriteOf,
   diskSpaceOf,
   isNoSpace,
+  PRIVATE_FOLDER,
   withFileInMemory,
   writeZeros,
 } from '../disk.ts';
@@ -85,7 +86,7 @@ export class LmdbStateTable implements CountedTable {
     removals: number,
     { name = STATE_FILE, isReadWhole = false, retries = { count: 0 } } = {},
   ): Promise<LmdbStateTable> {
-    await mkdir(folder, { recursive: true });
+    await mkdir(folder, { recursive: true, mode: PRIVATE_FOLDER });
     const path = join(folder, name);
     if (isNew) await removeHalfCreated(path);
     const fileBytes = await checkHeader(path);

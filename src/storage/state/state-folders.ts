@@ -16,7 +16,7 @@ import { lstat, mkdir, readFile, rename, rm, rmdir, stat, writeFile } from 'node
 import { dirname, join, resolve } from 'node:path';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import type { StateTable } from '../devices.ts';
-import { isNoSpace, makeFolder, namesIn, syncFolder } from '../disk.ts';
+import { isNoSpace, makeFolder, namesIn, PRIVATE_FOLDER, syncFolder } from '../disk.ts';
 import { isLockFile, lockFolder } from '../folder-lock.ts';
 import { LmdbStateTable } from './lmdb-state-table.ts';
 
@@ -130,7 +130,7 @@ async function build<T>(folders: readonly string[], fill: Fill<T>): Promise<T> {
 /** Marks all folders, and then removes what an earlier attempt has left. */
 async function begin(folders: readonly string[]): Promise<void> {
   await inEach(folders, async (folder) => {
-    await mkdir(join(folder, INCOMPLETE), { recursive: true });
+    await mkdir(join(folder, INCOMPLETE), { recursive: true, mode: PRIVATE_FOLDER });
     await syncFolder(folder);
   });
   await inEach(folders, async (folder) => {
