@@ -12,7 +12,7 @@ import { forTerminal, LiveLines, print, say } from '../terminal.ts';
 import { bulkClientOf } from './bulk-client.ts';
 import { withPieces } from './dump-pieces.ts';
 import { dumpTable } from './dump-table.ts';
-import { whyEmpty } from './empty-dump.ts';
+import { requireBucket } from './empty-dump.ts';
 import { exitCodeOf } from './list-command.ts';
 
 export interface DumpOptions extends Pick<UrlOptions, 'url'> {
@@ -25,19 +25,27 @@ export interface DumpOptions extends Pick<UrlOptions, 'url'> {
 /** Resolves to false if the reader has closed the output. */
 type Write = (content: string | Uint8Array) => Promise<boolean>;
 
-/** Exports a bucket. Returns the exit code. Errors: ClientError; FatalError, if the file was not written. */
+/**
+ * Exports a bucket. Returns the exit code. Errors: ClientError; FatalError, if the bucket does not exist (3), or the
+ * file was not written.
+ */
 export async function dump(bucket: string, options: DumpOptions): Promise<number> {
   const { url, prefix, output, csv } = options;
   const client = await bulkClientOf(url);
   // The system's temporary folder is often small, or in memory.
   const folder = output === undefined ? tmpdir() : dirname(output);
-  const onEmpty = async () => say(`warning: the dump is empty: ${await whyEmpty(client, bucket, prefix)}`);
+  const onEmpty = async (): Promise<void> => {
+    await requireBucket(client, bucket, prefix);
+    say(
+      `warning: the dump is empty: ${bucket} has no keys${prefix ? ` that begin with ${JSON.stringify(prefix)}` : ''}`,
+    );
+  };
   const dumpTo = (write: Write): Promise<number> =>
     csv
       ? dumpTable(client.entries(bucket, { prefix, r: 'quorum' }), folder, write, onEmpty)
       : dumpLines(client, bucket, options, write, onEmpty);
   if (output === undefined) return dumpTo(print);
-  return writeAtomically(output, 0o666, async (append) => {
+  return writeAtomically(output, 0o600, async (append) => {
     const code = await dumpTo((content) => append(content).then(() => true));
     if (code === EXIT.quorumNotMet) throw new FatalError(`${output} was not written`, code);
     return code;

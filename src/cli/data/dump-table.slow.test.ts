@@ -1,11 +1,12 @@
 /** Tests `quorate dump --csv` against a real server with an in-memory store. */
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { quorate } from '../../../test/support/command-line.ts';
 import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
 import { QuorateClient } from '../../client/quorate-client.ts';
+import { StoreError } from '../../platform/contracts/errors.ts';
 import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 
 /** Lets a client write after it has read the first page of a listing. */
@@ -81,12 +82,58 @@ it('keeps its rows beside the output, or else in the temporary folder, and leave
   expect(readdirSync(folder)).toEqual(['b.csv']);
 });
 
+it('marks as text what a spreadsheet would evaluate, in keys, names and cells', async () => {
+  await client.put('b', '=key', { json: { '@name': '=1+1', phone: '+49 30', sum: ' -2+3', n: -1.5, quote: "'a" } });
+  const text = `\ufeffkey,'@name,phone,sum,n,quote\n'=key,'=1+1,'+49 30,' -2+3,-1.5,'a\n`;
+  expect(await run(['dump', 'b', '--csv'])).toEqual({ code: 0, text, stderr: '' });
+});
+
+it('prints a table that load restores exactly, whatever its cells begin with', async () => {
+  const starts = ['', "'", "''", '=', '+', '-', '@', '\uff1d', ' ', '\t', '\r'];
+  const cells = starts.flatMap((first) => starts.flatMap((second) => [`${first}${second}1`, `${first}${second}a`]));
+  const row = { '=id': "'=k", ...Object.fromEntries(cells.map((cell, index) => [`-c${index}`, cell])) };
+  await client.put('b', "'=k", { json: row });
+  const { text } = await run(['dump', 'b', '--csv']);
+  expect(text).not.toMatch(/[,\n\ufeff]"?\s*(?:[=+@\uff1d]|-(?!1\b))/);
+  expect(await run(['load', 'copy', '--key', '=id'], text)).toMatchObject({ code: 0 });
+  expect(JSON.parse((await run(['get', 'copy', "'=k"])).text)).toEqual(row);
+});
+
 it.each([
   [['order'], 'there is no bucket order. Did you mean orders or borders?'],
   [['invoices', '--csv'], 'there is no bucket invoices'],
-  [['orders', '--prefix', 'x'], 'orders has no keys that begin with "x"'],
-])('warns that the dump of %j is empty', async (args, why) => {
+  [['invoices', '--prefix', 'x'], 'there is no bucket invoices'],
+])('refuses to dump %j, and leaves the file alone', async (args, why) => {
   for (const bucket of ['borders', 'orders', 'users']) await client.put(bucket, 'a', 'v');
+  const file = join(folder, 'export');
+  writeFileSync(file, 'earlier');
+  for (const output of [[], ['--output', file]])
+    expect(await run(['dump', ...args, ...output])).toEqual({ code: 3, text: '', stderr: `quorate: ${why}\n` });
+  expect([readdirSync(folder), readFileSync(file, 'utf8')]).toEqual([['export'], 'earlier']);
+});
+
+it.each([
+  [['orders', '--prefix', 'x'], 'orders has no keys that begin with "x"'],
+  [['configured'], 'configured has no keys'],
+])('warns that the dump of %j is empty', async (args, why) => {
+  await client.put('orders', 'a', 'v');
+  await client.bucket('configured').configure({ ttl: '1h' });
   const stderr = `quorate: warning: the dump is empty: ${why}\n`;
   expect(await run(['dump', ...args, '--output', join(folder, 'export')])).toEqual({ code: 0, text: '', stderr });
+});
+
+it.each([
+  [['order'], 3],
+  [['order', '--prefix', 'x'], 3],
+  [['orders', '--prefix', 'x'], 0],
+])('if the list of buckets is incomplete, an empty dump of %j exits with %i', async (args, code) => {
+  await client.put('orders', 'a', 'v');
+  vi.spyOn(store.keys, 'listBuckets').mockRejectedValue(new StoreError('not-ready', 'no owner responds'));
+  expect(await run(['dump', ...args])).toMatchObject({ code, text: '' });
+});
+
+it('writes a file that only its owner can read', async () => {
+  await client.put('b', 'a', 'v');
+  expect(await run(['dump', 'b', '--output', join(folder, 'export')])).toMatchObject({ code: 0 });
+  expect(statSync(join(folder, 'export')).mode & 0o777).toBe(0o600);
 });

@@ -3,6 +3,7 @@ import type { Sibling } from '../../client/results.ts';
 import { isJsonObject, parseExact, stringifyExact } from '../../core/text/exact-json.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import { EXIT } from '../exit-codes.ts';
+import { escapeFormula } from '../load/formula-escape.ts';
 import { forTerminal, say } from '../terminal.ts';
 import { Spool } from './spool.ts';
 
@@ -128,6 +129,9 @@ function cellOf(value: unknown): string {
 }
 
 /** Also quotes semicolons, which some spreadsheets take for separators, and outer spaces, which would be lost. */
-const escaped = (cell: string): string => (/[",;\t\r\n]|^\s|\s$/.test(cell) ? quoted(cell) : cell);
+function escaped(text: string): string {
+  const cell = escapeFormula(text);
+  return /[",;\t\r\n]|^\s|\s$/.test(cell) ? quoted(cell) : cell;
+}
 
 const quoted = (cell: string): string => `"${cell.replaceAll('"', '""')}"`;

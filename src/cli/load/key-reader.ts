@@ -7,6 +7,7 @@ import { say } from '../terminal.ts';
 import { CsvReader } from './csv-reader.ts';
 import { type DumpedKey, NoKeyError, readDumpLine, readObject } from './dump-line.ts';
 import type { TextReader } from './file-decoder.ts';
+import { unescapeFormula } from './formula-escape.ts';
 import { JsonReader } from './json-reader.ts';
 import { rejectCommentedJson } from './leading-comment.ts';
 import { exportAdvice } from './store-exports.ts';
@@ -60,7 +61,7 @@ export class KeyReader {
     const table = new CsvReader({
       take: ({ cells, line }) => {
         const bytes = cells.reduce((sum, cell) => sum + cell.length, 0);
-        this.add(`line ${line}`, bytes, () => rows.read(cells, line));
+        this.add(`line ${line}`, bytes, () => rows.read(cells.map(unescapeFormula), line));
       },
       failed: (line, error) => this.failed(`line ${line}`, error),
     });
