@@ -9,6 +9,7 @@ import {
   machineUrl,
   type NodeConfig,
 } from '../platform/config/cluster-config.ts';
+import { isLoopback } from '../platform/config/config-checks.ts';
 import { nodeOf } from '../platform/config/load-config.ts';
 import { recordDifferences } from '../platform/config/record-differences.ts';
 import { FatalError, messageOf } from '../platform/contracts/errors.ts';
@@ -208,6 +209,7 @@ async function serveClients(
       origins: config.origins,
       hosts: namesOf(config, own),
       strictHosts: config.strictHosts,
+      reliesOnLoopback: !config.insecure && isLoopback(own.bind),
       pause: membership.pauseDetector,
       waits: { idleMs: () => performance.nodeTiming.idleTime, nearestPeerMs: () => membership.vitals.nearestPeerMs },
       writePiece,

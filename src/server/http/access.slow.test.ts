@@ -287,7 +287,7 @@ describe('an open cluster that has a secret', () => {
     for (const headers of [[], ['Authorization: Basic YW5uOmh1bnRlcjI='], ['Authorization: Digest username="ann"']]) {
       const { status, headers: responded } = await open.request('GET', '/v1/kv/carts', headers);
       expect(status).toBe(200);
-      expect(responded).not.toHaveProperty('content-security-policy');
+      expect(responded).toHaveProperty('content-security-policy', 'sandbox');
     }
     const { text } = await open.request('GET', '/metrics', bearer(OPERATOR));
     expect(text).toContain('\nquorate_http_requests_without_token_total 3\n');

@@ -71,9 +71,10 @@ export class HttpContext extends Service<HttpOptions> {
       'no-cache',
       'X-Content-Type-Options',
       'nosniff',
+      // Otherwise a stored page could read and change all keys that its viewer can.
+      'Content-Security-Policy',
+      'sandbox',
     ];
-    // Otherwise a stored page could act with the credentials that the browser has saved.
-    if (this.isSecured) headers.push('Content-Security-Policy', 'sandbox');
     // Needed even if the request has no `Origin`: a cache must not give that response to a page.
     if (this.originPolicy.origins.size > 0) headers.push('Vary', 'Origin');
     return headers;

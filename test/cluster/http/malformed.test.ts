@@ -64,43 +64,59 @@ describe('garbage on the HTTP port', () => {
     ['no HTTP at all', 'hello there\r\n\r\n', 400],
     ['bytes of TLS', Buffer.from('16030100a5010000a10303000102', 'hex'), 400],
     ['zeros', Buffer.alloc(1000), 400],
-    ['an unknown method', lines('FROB /v1/kv/b/k HTTP/1.1', 'Host: a'), 400],
-    ['HTTP/9.9', lines('GET /v1/kv/b/k HTTP/9.9', 'Host: a'), 400],
-    ['a header without a colon', lines('GET /v1/kv/b/k HTTP/1.1', 'Host: a', 'no colon here'), 400],
-    ['a control character in a header', lines('GET /v1/kv/b/k HTTP/1.1', 'Host: a', 'X: \u0001'), 400],
+    ['an unknown method', lines('FROB /v1/kv/b/k HTTP/1.1', 'Host: localhost'), 400],
+    ['HTTP/9.9', lines('GET /v1/kv/b/k HTTP/9.9', 'Host: localhost'), 400],
+    ['a header without a colon', lines('GET /v1/kv/b/k HTTP/1.1', 'Host: localhost', 'no colon here'), 400],
+    ['a control character in a header', lines('GET /v1/kv/b/k HTTP/1.1', 'Host: localhost', 'X: \u0001'), 400],
     ['a blank before the colon', lines('GET /v1/kv/b/k HTTP/1.1', 'Host : a'), 400],
     ['no Host', lines('GET /v1/kv/b/k HTTP/1.1', 'Connection: close'), 400],
-    ['two Hosts', lines('GET /v1/kv/b/k HTTP/1.1', 'Host: a', 'Host: b', 'Connection: close'), 400],
-    ['a negative length', lines('PUT /v1/kv/b/raw HTTP/1.1', 'Host: a', 'Content-Length: -1'), 400],
-    ['a length of letters', lines('PUT /v1/kv/b/raw HTTP/1.1', 'Host: a', 'Content-Length: ten'), 400],
-    ['two lengths', `${lines('PUT /v1/kv/b/raw HTTP/1.1', 'Host: a', 'Content-Length: 1', 'Content-Length: 2')}x`, 400],
-    ['a huge length', lines('PUT /v1/kv/b/raw HTTP/1.1', 'Host: a', 'Content-Length: 99999999999999999999'), 400],
+    ['two Hosts', lines('GET /v1/kv/b/k HTTP/1.1', 'Host: localhost', 'Host: b', 'Connection: close'), 400],
+    ['a negative length', lines('PUT /v1/kv/b/raw HTTP/1.1', 'Host: localhost', 'Content-Length: -1'), 400],
+    ['a length of letters', lines('PUT /v1/kv/b/raw HTTP/1.1', 'Host: localhost', 'Content-Length: ten'), 400],
     [
-      'a length and chunks (request smuggling)',
-      `${lines('PUT /v1/kv/b/raw HTTP/1.1', 'Host: a', 'Content-Length: 3', 'Transfer-Encoding: chunked')}0\r\n\r\n`,
+      'two lengths',
+      `${lines('PUT /v1/kv/b/raw HTTP/1.1', 'Host: localhost', 'Content-Length: 1', 'Content-Length: 2')}x`,
       400,
     ],
-    ['an unknown transfer encoding', lines('PUT /v1/kv/b/raw HTTP/1.1', 'Host: a', 'Transfer-Encoding: gzip'), 400],
+    [
+      'a huge length',
+      lines('PUT /v1/kv/b/raw HTTP/1.1', 'Host: localhost', 'Content-Length: 99999999999999999999'),
+      400,
+    ],
+    [
+      'a length and chunks (request smuggling)',
+      `${lines('PUT /v1/kv/b/raw HTTP/1.1', 'Host: localhost', 'Content-Length: 3', 'Transfer-Encoding: chunked')}0\r\n\r\n`,
+      400,
+    ],
+    [
+      'an unknown transfer encoding',
+      lines('PUT /v1/kv/b/raw HTTP/1.1', 'Host: localhost', 'Transfer-Encoding: gzip'),
+      400,
+    ],
     [
       'a transfer coding beside chunked',
-      `${lines('PUT /v1/kv/b/raw HTTP/1.1', 'Host: a', 'Transfer-Encoding: gzip, chunked', 'Connection: close')}0\r\n\r\n`,
+      `${lines('PUT /v1/kv/b/raw HTTP/1.1', 'Host: localhost', 'Transfer-Encoding: gzip, chunked', 'Connection: close')}0\r\n\r\n`,
       501,
     ],
     [
       'a part of a value',
-      `${lines('PUT /v1/kv/b/raw HTTP/1.1', 'Host: a', 'Content-Range: bytes 0-0/9', 'Content-Length: 1', 'Connection: close')}x`,
+      `${lines('PUT /v1/kv/b/raw HTTP/1.1', 'Host: localhost', 'Content-Range: bytes 0-0/9', 'Content-Length: 1', 'Connection: close')}x`,
       400,
     ],
     [
       'a bad chunk',
-      `${lines('PUT /v1/kv/b/raw HTTP/1.1', 'Host: a', 'Transfer-Encoding: chunked')}zz\r\nvalue\r\n`,
+      `${lines('PUT /v1/kv/b/raw HTTP/1.1', 'Host: localhost', 'Transfer-Encoding: chunked')}zz\r\nvalue\r\n`,
       400,
     ],
     ['CONNECT', lines('CONNECT example.com:443 HTTP/1.1', 'Host: example.com:443'), 405],
-    ['a bad escape', lines('PUT /v1/kv/b/%zz HTTP/1.1', 'Host: a', 'Content-Length: 0', 'Connection: close'), 400],
-    ['raw bytes that are no UTF-8', lines('GET /v1/kv/b/\u00ff HTTP/1.1', 'Host: a', 'Connection: close'), 400],
-    ['a request line over 16 KiB', lines(`GET /v1/kv/b/${'k'.repeat(17_000)} HTTP/1.1`, 'Host: a'), 431],
-    ['headers over 16 KiB', lines('GET /v1/kv/b/k HTTP/1.1', 'Host: a', `X: ${'x'.repeat(17_000)}`), 431],
+    [
+      'a bad escape',
+      lines('PUT /v1/kv/b/%zz HTTP/1.1', 'Host: localhost', 'Content-Length: 0', 'Connection: close'),
+      400,
+    ],
+    ['raw bytes that are no UTF-8', lines('GET /v1/kv/b/\u00ff HTTP/1.1', 'Host: localhost', 'Connection: close'), 400],
+    ['a request line over 16 KiB', lines(`GET /v1/kv/b/${'k'.repeat(17_000)} HTTP/1.1`, 'Host: localhost'), 431],
+    ['headers over 16 KiB', lines('GET /v1/kv/b/k HTTP/1.1', 'Host: localhost', `X: ${'x'.repeat(17_000)}`), 431],
     ['headers without end', `GET / HTTP/1.1\r\n${'X-Y: z\r\n'.repeat(10_000)}`, 431],
   ])('%s is answered with a problem document, then the connection ends', async (_what, bytes, status) => {
     const text = await open()
@@ -125,18 +141,18 @@ describe('half a body is never a value', () => {
     ['in chunks', 'Transfer-Encoding: chunked', 'a\r\n0123456789\r\n'],
     ['in chunks, cut within one', 'Transfer-Encoding: chunked', 'ff\r\n0123456789'],
   ])('%s: the connection broken off, by an end or a reset', async (_what, header, part) => {
-    const head = lines('PUT /v1/kv/b/half?w=1 HTTP/1.1', 'Host: a', header);
+    const head = lines('PUT /v1/kv/b/half?w=1 HTTP/1.1', 'Host: localhost', header);
     const ended = open().write(head, part);
     ended.socket.end();
     await ended.closed;
-    const reset = open().write(head.replace('Host: a', 'Host: a\r\nExpect: 100-continue') + part);
+    const reset = open().write(head.replace('Host: localhost', 'Host: localhost\r\nExpect: 100-continue') + part);
     await reset.until(/100 Continue/);
     reset.socket.resetAndDestroy();
     expect((await readBack('half')).status).toBe(404);
   });
 
   it('a body longer than declared: what is over is the next request, a bad one', async () => {
-    const put = lines('PUT /v1/kv/b/over?w=3 HTTP/1.1', 'Host: a', 'Content-Length: 4');
+    const put = lines('PUT /v1/kv/b/over?w=3 HTTP/1.1', 'Host: localhost', 'Content-Length: 4');
     const text = await open().write(`${put}more than declared\r\n\r\n`).whole();
     expect(statusesIn(text)).toEqual([204, 400]);
     expect((await readBack('over')).body.toString()).toBe('more');
@@ -144,7 +160,12 @@ describe('half a body is never a value', () => {
 
   it('an over-long body is 413 before 100 Continue; a good one is waited for', async () => {
     const expectContinue = (length: number) =>
-      lines('PUT /v1/kv/b/expected?w=3 HTTP/1.1', 'Host: a', `Content-Length: ${length}`, 'Expect: 100-continue');
+      lines(
+        'PUT /v1/kv/b/expected?w=3 HTTP/1.1',
+        'Host: localhost',
+        `Content-Length: ${length}`,
+        'Expect: 100-continue',
+      );
     const refused = await open()
       .write(expectContinue(1024 * 1024 + 1))
       .whole();
@@ -158,7 +179,7 @@ describe('half a body is never a value', () => {
 
   it('an over-long body that is sent regardless is 413 while it is still coming, and the connection ends', async () => {
     const chunk = Buffer.alloc(64 * 1024, 'x');
-    const head = lines('PUT /v1/kv/b/long HTTP/1.1', 'Host: a', 'Transfer-Encoding: chunked');
+    const head = lines('PUT /v1/kv/b/long HTTP/1.1', 'Host: localhost', 'Transfer-Encoding: chunked');
     const connection = open().write(head);
     const pump = setInterval(() => connection.socket.writable && connection.write('10000\r\n', chunk, '\r\n'), 1);
     const text = await connection.whole().finally(() => clearInterval(pump));
@@ -170,9 +191,9 @@ describe('half a body is never a value', () => {
 describe('pipelining', () => {
   it('requests are answered in their order, a read behind a write sees it', async () => {
     const put = (value: string) =>
-      `${lines('PUT /v1/kv/b/piped?w=3 HTTP/1.1', 'Host: a', `Content-Length: ${value.length}`)}${value}`;
-    const get = lines('GET /v1/kv/b/piped?r=1 HTTP/1.1', 'Host: a');
-    const last = lines('DELETE /v1/kv/b/piped?w=3 HTTP/1.1', 'Host: a', 'Connection: close');
+      `${lines('PUT /v1/kv/b/piped?w=3 HTTP/1.1', 'Host: localhost', `Content-Length: ${value.length}`)}${value}`;
+    const get = lines('GET /v1/kv/b/piped?r=1 HTTP/1.1', 'Host: localhost');
+    const last = lines('DELETE /v1/kv/b/piped?w=3 HTTP/1.1', 'Host: localhost', 'Connection: close');
     const text = await open()
       .write(put('one') + get + put('two') + get + last)
       .whole();
@@ -181,7 +202,8 @@ describe('pipelining', () => {
   });
 
   it('a bad one in the middle ends it: those before are answered, those behind are not done', async () => {
-    const put = (key: string) => `${lines(`PUT /v1/kv/b/${key}?w=3 HTTP/1.1`, 'Host: a', 'Content-Length: 1')}x`;
+    const put = (key: string) =>
+      `${lines(`PUT /v1/kv/b/${key}?w=3 HTTP/1.1`, 'Host: localhost', 'Content-Length: 1')}x`;
     const text = await open()
       .write(`${put('before')}NONSENSE\r\n\r\n${put('behind')}`)
       .whole();
@@ -191,10 +213,10 @@ describe('pipelining', () => {
   });
 
   it('a thousand at once', async () => {
-    const request = lines('GET /v1/kv/b/none?r=1 HTTP/1.1', 'Host: a');
+    const request = lines('GET /v1/kv/b/none?r=1 HTTP/1.1', 'Host: localhost');
     const connection = open().write(
       request.repeat(999),
-      lines('GET /healthz HTTP/1.1', 'Host: a', 'Connection: close'),
+      lines('GET /healthz HTTP/1.1', 'Host: localhost', 'Connection: close'),
     );
     const statuses = statusesIn(await connection.whole());
     expect(statuses).toHaveLength(1000);
@@ -204,7 +226,7 @@ describe('pipelining', () => {
 
 describe('slowness', () => {
   it('a head that dribbles in is cut off, others are served meanwhile', async () => {
-    const slow = Array.from({ length: 50 }, () => open().write('GET /v1/kv/b/k HTTP/1.1\r\nHost: a\r\n'));
+    const slow = Array.from({ length: 50 }, () => open().write('GET /v1/kv/b/k HTTP/1.1\r\nHost: localhost\r\n'));
     const dribble = setInterval(() => {
       for (const { socket } of slow) if (socket.writable) socket.write('X: y\r\n');
     }, 200);
@@ -231,7 +253,7 @@ describe('garbage on the port between nodes', () => {
   };
 
   it.each([
-    ['HTTP', Buffer.from('GET / HTTP/1.1\r\nHost: a\r\n\r\n')],
+    ['HTTP', Buffer.from('GET / HTTP/1.1\r\nHost: localhost\r\n\r\n')],
     ['a frame of 4 GiB', Buffer.from('ffffffff0000000000', 'hex')],
     ['a frame with a wrong checksum', Buffer.concat([frame(Buffer.from('whatever')).subarray(0, -1), Buffer.of(0)])],
     ['zeros', Buffer.alloc(5000)],

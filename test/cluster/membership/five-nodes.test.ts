@@ -74,7 +74,7 @@ describe('one node with small limits', () => {
   afterAll(() => cluster.remove());
 
   const put = (key: string, length: number, headers = ''): string =>
-    `PUT /v1/kv/b/${key} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n${headers}Content-Length: ${length}\r\n\r\n`;
+    `PUT /v1/kv/b/${key} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n${headers}Content-Length: ${length}\r\n\r\n`;
   const connect = () => new RawConnection(cluster.httpPort('n1'));
   const admin = (path: string) => send(cluster.httpPort('n1'), path);
 

@@ -110,7 +110,8 @@ describe('kill -9', () => {
 
 describe('SIGTERM', () => {
   it('answers what is under way, serves on for a moment, takes nothing new then, and ends with 0', async () => {
-    const head = 'PUT /v1/kv/b/draining?w=2 HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nContent-Length: 10\r\n\r\n';
+    const head =
+      'PUT /v1/kv/b/draining?w=2 HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: 10\r\n\r\n';
     const underWay = new RawConnection(cluster.httpPort('n1')).write(head, 'first');
     await underWay.until(/100 Continue/);
     const node = cluster.process('n1');

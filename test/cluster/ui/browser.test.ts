@@ -34,7 +34,6 @@ beforeAll(async () => {
   for (const { request: ask } of [open, closed]) {
     await ask('PUT', '/v1/kv/b/other', [operator], 'the value of another key');
     await ask('PUT', '/v1/kv/b/page', [operator, 'Content-Type: text/html'], PAGE);
-    await ask('PUT', '/v1/kv/b/writer', [operator, 'Content-Type: text/html'], WRITER);
   }
 });
 afterAll(async () => {
@@ -63,10 +62,10 @@ async function show(url: string): Promise<string> {
 }
 
 describe.skipIf(!isThere)('a page that is stored in the cluster', () => {
-  test('reads other keys where nobody needs a token', async () => {
+  test('reads nothing where nobody needs a token', async () => {
     const shown = await show(`http://localhost:${open.port}/v1/kv/b/page`);
     expect(shown).toContain('a stored page');
-    expect(shown).toContain('the value of another key');
+    expect(shown).not.toContain('the value of another key');
   });
 
   test('reads nothing with the token of whoever opens it', async () => {
@@ -87,6 +86,7 @@ describe.skipIf(!isThere)('behind a proxy that puts the name of the node in plac
   beforeAll(async () => {
     proxy = createServer((incoming, outgoing) => {
       const { method, url, headers } = incoming;
+      if (url === '/writer') return void outgoing.setHeader('Content-Type', 'text/html').end(WRITER);
       const options = { port: open.port, method, path: url, headers: { ...headers, host: `127.0.0.1:${open.port}` } };
       const passed = request(options, (response) => {
         outgoing.writeHead(response.statusCode ?? 502, response.headers);
@@ -97,7 +97,7 @@ describe.skipIf(!isThere)('behind a proxy that puts the name of the node in plac
     await once(proxy.listen(0, '127.0.0.1'), 'listening');
   });
   afterAll(() => proxy.close());
-  const showBehind = (host: string) => show(`http://${host}:${(proxy.address() as AddressInfo).port}/v1/kv/b/writer`);
+  const showBehind = (host: string) => show(`http://${host}:${(proxy.address() as AddressInfo).port}/writer`);
 
   test('a page writes where its browser vouches for the name', async () => {
     expect(await showBehind('localhost')).toContain('204');

@@ -15,6 +15,8 @@ export interface OriginOptions {
   readonly hosts?: readonly string[] | undefined;
   /** Restricts programs, too, to these hostnames. */
   readonly strictHosts?: boolean | undefined;
+  /** Only loopback protects the node while its cluster is unsecured. It then acts as with `strictHosts`. */
+  readonly reliesOnLoopback?: boolean | undefined;
 }
 
 /**
@@ -32,11 +34,13 @@ export class OriginPolicy {
   readonly origins: ReadonlySet<string>;
   private readonly hosts: ReadonlySet<string>;
   private readonly isStrict: boolean;
+  private readonly reliesOnLoopback: boolean;
 
-  constructor({ origins, hosts = [], strictHosts = false }: OriginOptions) {
+  constructor({ origins, hosts = [], strictHosts = false, reliesOnLoopback = false }: OriginOptions) {
     this.origins = new Set(origins);
     this.hosts = new Set(hosts.map((host) => host.toLowerCase()));
     this.isStrict = strictHosts;
+    this.reliesOnLoopback = reliesOnLoopback;
   }
 
   /**
@@ -54,11 +58,13 @@ export class OriginPolicy {
 
   private rejection(headers: RequestHeaders, isListed: boolean, isSecured: boolean): StoreError | undefined {
     const { host = '', origin, fetchSite } = headers;
-    const mayBeRebound = !isSecured && !isListed && fetchSite === undefined && isBrowser(headers);
+    // Some browsers let a page choose its `User-Agent`, so any client may be one.
+    const mayBeRebound =
+      !isSecured && (this.reliesOnLoopback || (!isListed && fetchSite === undefined && isBrowser(headers)));
     if ((this.isStrict || mayBeRebound) && !this.isOwn(host))
       return new StoreError(
         'forbidden-host',
-        `${JSON.stringify(host)} is neither an address nor a name of this node: the setting \`hosts\` lists others. If the browser has asked for another name, ${HOST_CHANGED}`,
+        `${JSON.stringify(host)} is neither an address nor a name of this node: the setting \`hosts\` lists others. If the client has asked for another name, ${HOST_CHANGED}`,
         { field: 'Host' },
       );
     if (origin === undefined || isListed || fetchSite === 'same-origin') return undefined;

@@ -38,6 +38,7 @@ describe('a value', () => {
       'server-timing': 'n1;dur=0',
       'cache-control': 'no-cache',
       'x-content-type-options': 'nosniff',
+      'content-security-policy': 'sandbox',
     });
     expect(response.headers['causal-context']).toMatch(/^[A-Za-z0-9_-]+$/);
     expect(response.headers.etag).toMatch(/^"[^"]+"$/);
