@@ -288,6 +288,16 @@ describe('quorate status', () => {
     expect(text).toMatch(/active +up\n$/);
   });
 
+  it('--wait does not succeed while requests fail', async () => {
+    const failing = { ...WELL, status: 'failing', summary: 'All reads and writes fail.' };
+    const timedOut = await against(['status', '--wait', '1ms'], { 'GET /health': failing });
+    expect(timedOut).toMatchObject({ code: 1, text: expect.stringMatching(/^All reads and writes fail/) });
+    await server?.stop();
+    const degraded = { ...WELL, status: 'degraded', summary: 'n3 is unreachable.' };
+    const mended = await against(['status', '--wait'], { 'GET /health': [failing, failing, degraded, failing] });
+    expect(mended).toMatchObject({ code: 0, text: expect.stringMatching(/^n3 is unreachable/) });
+  });
+
   it('--wait ends with 1 after its limit, and shows what is in the way', async () => {
     const full = 'the disk of n4 is full: it accepts only deletes';
     const stuck = { ...COPY, bytesPerSecond: 0, waitsFor: 'free space on the disk of n4' };
