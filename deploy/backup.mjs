@@ -34,6 +34,8 @@ const [folder] = process.argv.slice(2);
 const QUORATE = fileURLToPath(new URL('../dist/src/main.js', import.meta.url));
 /** A run that was killed leaves its folder. A younger one may be at work. */
 const ABANDONED_MS = 12 * 3_600_000;
+/** The exit code of `quorate backup` and `quorate restore` for backups that lack data. */
+const INCOMPLETE = 9;
 
 const report = [];
 function say(text) {
@@ -42,11 +44,11 @@ function say(text) {
   console.log(text.trimEnd());
 }
 
-/** Runs a command, and returns what it printed. Errors: with what it said. */
+/** Runs a command, and returns what it printed. Errors: with what it said, and its `status`. */
 function quorate(args, env = process.env) {
   const { status, stdout, stderr } = spawnSync(process.execPath, [QUORATE, ...args], { encoding: 'utf8', env });
-  if (status !== 0) throw new Error(`quorate ${args.join(' ')}: ${stderr.trim() || stdout.trim()}`);
-  return stdout;
+  if (status === 0) return stdout;
+  throw Object.assign(new Error(`quorate ${args.join(' ')}: ${stderr.trim() || stdout.trim()}`), { status });
 }
 
 async function backUp() {
@@ -61,10 +63,10 @@ async function backUp() {
     const cluster = JSON.parse(quorate(['status', '--json']));
     // Others have no data that counts: they wait to be let in, or were given up.
     cluster.members = cluster.members.filter(({ state }) => state !== 'waiting' && state !== 'down');
-    // The copy must have what was acknowledged before.
-    quorate(['put', 'backups', 'begun', name]);
-    const missing = cluster.members.filter((member) => !copied(member, join(unfinished, member.id)));
-    await check(unfinished, cluster, name);
+    // The copy must have what was acknowledged before. Owners that are down must not prevent the backup of the others.
+    quorate(['put', 'backups', 'begun', name, '--sloppy', 'true']);
+    const missing = cluster.members.flatMap((member) => copyNode(member, join(unfinished, member.id)));
+    missing.push(...(await check(unfinished, cluster, name)));
     if (missing.length === 0) {
       rename(unfinished, name);
       // After the clock was set back, the new backup does not have the latest name.
@@ -74,11 +76,11 @@ async function backUp() {
       say(`${name} can be restored`);
       return;
     }
-    // It takes the place of no other one, unless that lacks a node, too.
+    // It takes the place of no other one, unless that lacks data, too.
     const earlier = finished('.partial');
     rename(unfinished, `${name}.partial`);
     for (const old of earlier) remove(old);
-    throw new Error(`${name}.partial can be restored, but lacks ${missing.map(({ id }) => id).join(', ')}`);
+    throw new Error(`${name}.partial can be restored, but lacks ${missing.join(', ')}`);
   } finally {
     discard(unfinished);
   }
@@ -118,22 +120,35 @@ function rename(from, to) {
   closeSync(parent);
 }
 
-function copied({ host, http }, target) {
+/** Backs up a node. Returns what is missing of it, for the report. */
+function copyNode({ id, host, http }, target) {
   try {
     say(quorate(['backup', target, '--url', `${host.includes(':') ? `[${host}]` : host}:${http}`]));
-    return true;
+    return [];
   } catch (error) {
     say(error.message);
-    return false;
+    return [error.status === INCOMPLETE ? `some data of ${id}` : id];
   }
 }
 
-/** Starts a cluster from the backups, on ports of this machine's loopback that are free, and reads from it what was written before them. */
+/**
+ * Starts a cluster from the backups, on ports of this machine's loopback that are free, and reads from it what was written before them.
+ * Returns what is missing of the cluster, for the report.
+ */
 async function check(backups, { cluster, members }, expected) {
   const copy = join(backups, 'copy');
   const all = members.map(({ id }) => join(backups, id)).filter((path) => existsSync(path));
   if (all.length === 0) throw new Error('no node could be backed up');
-  say(quorate(['restore', ...all, '--new-cluster', copy, '--without-tokens']));
+  try {
+    say(quorate(['restore', ...all, '--new-cluster', copy, '--without-tokens']));
+  } catch (error) {
+    if (error.status !== INCOMPLETE) throw error;
+    say(error.message);
+    // The key that a copy must serve may be in a missing partition. The restore still checks every record.
+    quorate(['restore', ...all, '--new-cluster', copy, '--accept-loss']);
+    discard(copy);
+    return ['whole partitions, so `restore` needs --accept-loss'];
+  }
   const ports = await freePorts(2 * members.length);
   const nodes = members.map(({ id }) => ({ id, host: '127.0.0.1', http: ports.pop(), rpc: ports.pop(), data: id }));
   const file = join(copy, 'cluster.yaml');
@@ -155,6 +170,7 @@ async function check(backups, { cluster, members }, expected) {
   program.on('exit', () => guard.stdin.end('\n'));
   try {
     await served(() => quorate(['get', 'backups', 'begun', '--config', file], env) === expected, program);
+    return [];
   } catch (error) {
     throw new Error(`the copy of the cluster does not serve what was written before the backup: ${error.message}
 ${readFileSync(log, 'utf8').split('\n').slice(-10).join('\n')}`);
@@ -190,6 +206,7 @@ async function freePorts(count) {
 }
 
 setSignalDefaults();
+process.umask(0o077);
 try {
   await backUp();
 } catch (error) {

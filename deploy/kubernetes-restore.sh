@@ -1,10 +1,11 @@
 #!/bin/sh
 # Restores a backup of kubernetes-backup.yaml into the nodes' claims, as a new cluster. The nodes must be stopped.
 #
-#   kubernetes-restore.sh [--backup NAME] [--overwrite] [options for kubectl]
+#   kubernetes-restore.sh [--backup NAME] [--overwrite] [--accept-loss] [options for kubectl]
 #
-# --backup     a folder of the claim quorate-backups, with or without /backups/. Default: the latest complete backup
-# --overwrite  replaces the data in the nodes' claims, once all have a checked copy. Without it, they must have no data
+# --backup       a folder of the claim quorate-backups, with or without /backups/. Default: the latest complete backup
+# --overwrite    replaces the data in the nodes' claims, once all have a checked copy. Without it, they must have no data
+# --accept-loss  restores a partial backup even if it lacks whole partitions, whose keys are then lost
 #
 # A data folder is closed if it has `incomplete/` and no `log/`: no node starts on it. Each step ends in all claims
 # before the next one begins:
@@ -52,13 +53,14 @@ IN_CLAIM='
   }'
 
 # `progress` becomes `copying` with step 1, `swapping` with step 3, and then `done`.
-backup='' overwrite='' options='' ordinals='' progress=''
+backup='' overwrite='' accept_loss='' options='' ordinals='' progress=''
 while [ $# -gt 0 ]; do
   case $1 in
     --backup) backup=${2:?expected the name of a backup after --backup} && shift ;;
     --backup=) fail 'expected the name of a backup after --backup=' ;;
     --backup=*) backup=${1#*=} ;;
     --overwrite) overwrite=yes ;;
+    --accept-loss) accept_loss=$1 ;;
     *) options="$options $1" ;;
   esac
   shift
@@ -94,7 +96,7 @@ report() {
   case $progress in
     '') echo 'This run has changed no data. Remove the cause, and run the script again: on empty claims, nodes form an empty cluster.' ;;
     copying) echo 'This run has deleted no data. Remove the cause, and run the script again.' ;;
-    swapping) echo "Do not start the nodes. Run the script again, with --overwrite --backup $backup" ;;
+    swapping) echo "Do not start the nodes. Run the script again, with --overwrite --backup $backup${accept_loss:+ $accept_loss}" ;;
   esac
 }
 
@@ -184,8 +186,8 @@ reach_new_claims $ordinals
 
 progress=copying
 for ordinal in $ordinals; do prepare "$ordinal"; done
-# shellcheck disable=SC2046
-within backups 'to=$1; shift; rm -rf "$to"; quorate restore "$@" --new-cluster "$to"' $RESTORED $(echo "$nodes" | sed "s|^|/backups/$backup/|")
+# shellcheck disable=SC2046,SC2086
+within backups 'to=$1; shift; rm -rf "$to"; quorate restore "$@" --new-cluster "$to"' $RESTORED $(echo "$nodes" | sed "s|^|/backups/$backup/|") $accept_loss
 sizes=$(within backups 'cd "$1"; du -sk -- *' $RESTORED)
 for ordinal in $ordinals; do require_room "$ordinal"; done
 for ordinal in $ordinals; do

@@ -12,6 +12,8 @@ export const EXIT = {
   /** Clients are served, but an operator should act. */
   degraded: 7,
   unreachable: 8,
+  /** A backup lacks data: `backup` has kept it, and `restore` has refused it. */
+  incomplete: 9,
   /** A bug in this program (EX_SOFTWARE of sysexits). The process exited immediately, as after a crash. */
   bug: 70,
 } as const;

@@ -154,7 +154,7 @@ function addCa(program: Command, exitWith: ExitWith): void {
 
 /** Storage code is loaded only when one of these commands runs. */
 function addBackup(program: Command, exitWith: ExitWith): void {
-  remote(program, 'backup', 'copy the data of a running node to a new folder here')
+  remote(program, 'backup', 'copy the data of a running node to a new folder here; exit with 9 if the node lacked data')
     .argument('<folder>', 'the target folder, which must be new or empty')
     .action(
       exitWith(async (folder: string, options: UrlOptions) =>
@@ -168,6 +168,7 @@ function addBackup(program: Command, exitWith: ExitWith): void {
     .option('--data <folder>', 'restore one node, into this data folder')
     .option('--new-cluster <folder>', 'restore a whole cluster, with the data folders of all nodes in this folder')
     .option('--partitions <count>', 'with --new-cluster: give it more partitions than it had', count)
+    .option('--accept-loss', 'with --new-cluster: restore even if some partitions are complete in no backup')
     .option('--without-tokens', 'with --new-cluster: remove all tokens, including any revoked since the backup')
     .action(
       exitWith(async (backups: readonly string[], options: RestoreOptions) =>

@@ -17,8 +17,9 @@ import { targetNodes } from '../target-nodes.ts';
 import { print, say } from '../terminal.ts';
 
 /**
- * Backs up a running node, or all processes of a machine or none, to a new folder. Errors: ClientError if a node does
- * not send its data; FatalError if the folder is in use (2) or the backup is incomplete.
+ * Backs up a running node, or all processes of a machine or none, to a new folder. Returns the exit code: 9 if a
+ * node itself lacked data. Errors: ClientError if a node does not send its data; FatalError if the folder is in use (2)
+ * or the transfer breaks off.
  */
 export async function backup(folder: string, options: UrlOptions): Promise<number> {
   const nodes = await targetNodes(options);
@@ -39,7 +40,7 @@ export async function backup(folder: string, options: UrlOptions): Promise<numbe
       `${folders[index]}: ${readableCount(facts.objects)} objects of ${node}, ${(bytes / 1e6).toFixed(1)} MB, verified\n`,
     );
   }
-  return EXIT.ok;
+  return backups.some(({ facts }) => facts.gaps.length > 0) ? EXIT.incomplete : EXIT.ok;
 }
 
 /** `restore` would take anything else in a machine's backup for a part of it. Errors: FatalError (2). */

@@ -12,6 +12,7 @@ import { EXIT } from '../exit-codes.ts';
 import { interruptible, type TrackProgress } from '../interruptible.ts';
 import { readableCount } from '../progress.ts';
 import { print, say } from '../terminal.ts';
+import { missingPartitions } from './missing-partitions.ts';
 import { type OpenBackup, openBackups } from './open-backups.ts';
 import { restoredTokensNotice } from './restored-tokens.ts';
 
@@ -20,6 +21,7 @@ export interface RestoreOptions {
   readonly newCluster?: string;
   readonly partitions?: number | undefined;
   readonly withoutTokens?: boolean;
+  readonly acceptLoss?: boolean;
 }
 
 const ONE_BACKUP = '--data takes one backup: expected --new-cluster FOLDER for several';
@@ -27,7 +29,7 @@ const ONE_BACKUP = '--data takes one backup: expected --new-cluster FOLDER for s
 /** Creates data folders from backups. Returns the exit code. Errors: FatalError. */
 export async function restore(
   folders: readonly string[],
-  { data, newCluster, partitions, withoutTokens = false }: RestoreOptions,
+  { data, newCluster, partitions, withoutTokens = false, acceptLoss = false }: RestoreOptions,
 ): Promise<number> {
   if ((data === undefined) === (newCluster === undefined))
     throw new FatalError('expected --data FOLDER, for one node, or --new-cluster FOLDER, for all', EXIT.usage);
@@ -36,6 +38,8 @@ export async function restore(
     throw new FatalError('--partitions is for --new-cluster: a node has as many as its cluster', EXIT.usage);
   if (data !== undefined && withoutTokens)
     throw new FatalError('--without-tokens is for --new-cluster: a node gets the tokens of its cluster', EXIT.usage);
+  if (data !== undefined && acceptLoss)
+    throw new FatalError('--accept-loss is for --new-cluster: a node fetches what its backup lacks', EXIT.usage);
   const hashes = await loadHashes();
   const { checksum32 } = hashes;
   const backups: OpenBackup[] = [];
@@ -44,7 +48,7 @@ export async function restore(
     await interruptible((_, track) =>
       newCluster === undefined
         ? restoreNode(backups, data ?? '', checksum32, track)
-        : restoreCluster(backups, newCluster, hashes, track, { partitions, withoutTokens }),
+        : restoreCluster(backups, newCluster, hashes, track, { partitions, withoutTokens, acceptLoss }),
     );
     return EXIT.ok;
   } finally {
@@ -90,10 +94,13 @@ async function restoreCluster(
   parent: string,
   hashes: RestoreHashes,
   track: TrackProgress,
-  { partitions, withoutTokens }: Pick<RestoreOptions, 'partitions' | 'withoutTokens'>,
+  { partitions, withoutTokens, acceptLoss }: RestoreOptions,
 ): Promise<void> {
   const plan = restoredCluster(backups, systemRandom(), { partitions, withoutTokens });
-  const { founder, members, missing, outdated, changes, state } = plan;
+  const { founder, members, outdated, changes, state } = plan;
+  const missing = missingPartitions(backups);
+  if (missing !== undefined && !acceptLoss)
+    throw new FatalError(`${missing}: add more backups, or --accept-loss to restore what there is`, EXIT.incomplete);
   const folders = backups.map(({ identity }) => join(parent, identity.node));
   const total = Math.max(...backups.map(({ metadata }) => metadata.objects));
   const step = track(`${parent}: objects restored`, total);
@@ -104,8 +111,9 @@ async function restoreCluster(
     });
     return mergeBackups(copies, plan, hashes, step);
   });
-  if (missing > 0)
-    say(`${missing} partitions are not complete in any backup: writes that only other nodes had are lost`);
+  if (missing !== undefined) say(`${missing}: writes that only other nodes had are lost`);
+  for (const { identity, metadata } of backups)
+    for (const gap of metadata.gaps) say(`the backup of ${identity.node}: ${gap}`);
   for (const node of outdated)
     say(`the backup of ${node} may bring back keys of deleted buckets: check \`quorate buckets\` after the start`);
   const lines = backups.map((backup, i) => describe(backup, folders[i] ?? ''));

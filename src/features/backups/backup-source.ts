@@ -5,7 +5,6 @@ import {
   type Epoch,
   epoch,
   keyOf,
-  type NodeId,
   type ObjectKey,
   type Partition,
   partition,
@@ -249,12 +248,14 @@ export class BackupSource {
 
   /** The records that make the copy a backup. A node that starts from it examines it, and then catches up. */
   private mark(incomplete: IncompleteValues, copiedIn: CopyEpochs): readonly MetaChange[] {
-    const { store, clock, appliedIndex } = this.deps;
+    const { store, clock, catchUp, appliedIndex } = this.deps;
     const identity = storedIdentity(store);
     if (identity === undefined) throw new StoreError('not-ready', 'this data folder is new');
     const { state } = this.requireView();
-    const gaps = [...this.gaps(identity.node), ...incomplete.gaps];
-    const metadata = { takenMs: clock.wallMs(), appliedIndex: appliedIndex(), state, copiedIn, gaps };
+    const owned = this.requireView().partitionsOf(identity.node);
+    const catchingUp = owned.filter((partitionId) => catchUp.isPending(partitionId));
+    const gaps = [...this.gaps(catchingUp.length, owned.length), ...incomplete.gaps];
+    const metadata = { takenMs: clock.wallMs(), appliedIndex: appliedIndex(), state, copiedIn, gaps, catchingUp };
     return [
       identityRecord(identity),
       foundersRecord(state.members),
@@ -263,12 +264,10 @@ export class BackupSource {
     ];
   }
 
-  private gaps(self: NodeId): readonly string[] {
-    const { catchUp, hints } = this.deps;
-    const owned = this.requireView().partitionsOf(self);
-    const open = owned.filter((partitionId) => catchUp.isPending(partitionId)).length;
+  private gaps(open: number, owned: number): readonly string[] {
+    const { hints } = this.deps;
     const gaps: string[] = [];
-    if (open > 0) gaps.push(`${open} of ${owned.length} partitions were catching up: other owners may have more`);
+    if (open > 0) gaps.push(`${open} of ${owned} partitions were catching up: other owners may have more`);
     if (hints.damaged.count > 0) gaps.push(`${hints.damaged.count} writes kept for other nodes could not be read`);
     return gaps;
   }

@@ -14,7 +14,7 @@ import { z } from 'zod';
 import { DecodeError } from '../../core/bytes.ts';
 import type { CopyEpochs } from '../../core/cluster/bucket-deletion.ts';
 import type { ClusterState } from '../../core/cluster/cluster-state.ts';
-import { epoch } from '../../core/ids.ts';
+import { epoch, type Partition, partition } from '../../core/ids.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import type { MetaChange } from '../../platform/contracts/ports.ts';
 import { BACKUP } from '../../replication/membership/joining/data-folder.ts';
@@ -101,6 +101,8 @@ export interface BackupMetadata {
   readonly copiedIn: CopyEpochs;
   /** Data that the backup may lack, as text. */
   readonly gaps: readonly string[];
+  /** The partitions that the node owned, but was still fetching. Releases before 0.14.0 list none. */
+  readonly catchingUp: readonly Partition[];
 }
 
 /** Totals that are known once all records have been read back. */
@@ -121,6 +123,7 @@ const packedMetadata = z.object({
     .object({ hints: packedEpoch, partitions: z.array(packedEpoch), areUpperBounds: z.boolean().optional() })
     .optional(),
   gaps: z.array(z.string()),
+  catchingUp: z.array(z.int().min(0).transform(partition)).default([]),
   objects: z.int().min(0).default(0),
   highestGrant: z.int().min(0).default(0),
 });

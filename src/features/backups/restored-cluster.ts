@@ -31,8 +31,6 @@ export interface RestoredCluster {
   /** Its node bootstraps the metadata group. The others join it, as restored folders do. */
   readonly founder: NodeId;
   readonly members: readonly NodeId[];
-  /** The number of partitions of which no backup has all data. */
-  readonly missing: number;
   /** The nodes whose backups may bring keys of deleted buckets back. */
   readonly outdated: readonly NodeId[];
   readonly state: ClusterState;
@@ -122,19 +120,37 @@ export function restoredCluster(
     CatchUp.ofRestoredCluster(),
     { key: BACKUP, value: undefined },
   ]);
-  const lost = latest.metadata.state.ownership.filter((_, index) => !backups.some((one) => hasAllData(one, index)));
-  const missing = lost.length * splitFactor;
   const view = new MembershipView(state);
   const owns = (id: NodeId, partition: Partition): boolean => view.owns(id, partitionAt(partition * splitFactor));
   const members = state.members.map(({ id }) => id);
   const outdated = backups
     .filter(({ metadata }) => mayHideDeletedKeys(state, metadata.copiedIn))
     .map(({ identity }) => identity.node);
-  return { founder: node, members, outdated, state, missing, changes, ...size, splitFactor, owns };
+  return { founder: node, members, outdated, state, changes, ...size, splitFactor, owns };
+}
+
+/** What a set of backups lacks of its cluster, whose partitions and owners are those of the latest backup. */
+export interface Coverage {
+  readonly partitions: number;
+  /** The partitions of which no backup has all data. */
+  readonly missing: readonly Partition[];
+  /** The owners of these partitions. */
+  readonly owners: readonly NodeId[];
+}
+
+/** Reads only the backups' metadata. Errors: FatalError (2), if they are not of one cluster. */
+export function coverageOf(backups: readonly FoundBackup[]): Coverage {
+  const { ownership, members } = latestOf(backups).metadata.state;
+  const all = ownership.map((_, index) => partitionAt(index));
+  const missing = all.filter((partition) => !backups.some((backup) => hasAllData(backup, partition)));
+  const numbers = new Set(missing.flatMap((partition) => ownership[partition]?.owners ?? []));
+  const owners = members.filter(({ number }) => numbers.has(number)).map(({ id }) => id);
+  return { partitions: all.length, missing, owners };
 }
 
 /** Whether the node served reads. A next or former owner may have had only a part of the partition. */
-function hasAllData(backup: FoundBackup, partition: number): boolean {
+function hasAllData(backup: FoundBackup, partition: Partition): boolean {
+  if (backup.metadata.catchingUp.includes(partition)) return false;
   const number = numberOf(backup);
   return backup.metadata.state.ownership[partition]?.owners.some((owner) => owner === number) === true;
 }

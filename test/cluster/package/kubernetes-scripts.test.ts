@@ -74,8 +74,8 @@ describe('with backups of two nodes', () => {
     return stdout;
   }
 
-  async function whileRunning<Result>(work: () => Result): Promise<Result> {
-    const program = cluster.run(['start', '--config', config]);
+  async function whileRunning<Result>(work: () => Result, file = config): Promise<Result> {
+    const program = cluster.run(['start', '--config', file]);
     for (const id of ids) await cluster.says(program, new RegExp(`^ready ${id} `, 'm'));
     const result = work();
     program.child.kill('SIGTERM');
@@ -149,6 +149,28 @@ describe('with backups of two nodes', () => {
     expect(script('restore', '--backup', `/backups/${EARLIER}`, '--overwrite').status).toBe(0);
     expect([...ids, 'quorate-10'].map(folders)).toEqual([['quorate-0'], ['quorate-1'], []]);
     expect(await restoredValue()).toBe(EARLIER);
+  });
+
+  it('a restore refuses a backup that lacks partitions, unless the loss is accepted', async () => {
+    const name = '2027-01-04T03-00-00.partial';
+    const ports = [...(await freePorts(4))];
+    const nodes = ids.map((id) => ({
+      id,
+      host: '127.0.0.1',
+      http: ports.pop(),
+      rpc: ports.pop(),
+      data: `single/${id}`,
+    }));
+    const file = join(folder, 'single.yaml');
+    writeFileSync(file, JSON.stringify({ cluster: 'main', replication: { n: 1 }, partitions: 4, nodes }));
+    const take = () =>
+      run('quorate', 'backup', claim('quorate-backups', name, 'quorate-0'), '--config', file, '--node', 'quorate-0');
+    expect((await whileRunning(take, file)).status).toBe(0);
+    const refused = script('restore', '--overwrite', '--backup', name);
+    expect([refused.status, refused.stderr]).toEqual([1, expect.stringMatching(/--accept-loss[\s\S]*deleted no data/)]);
+    const { status, stderr } = script('restore', '--overwrite', '--backup', name, '--accept-loss');
+    expect(status, stderr).toBe(0);
+    expect(ids.map(folders)).toEqual([['quorate-0'], []]);
   });
 
   it('a restore gives the surviving volumes their machines before it binds other claims', () => {

@@ -4,7 +4,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import type { StagedChange } from '../../../src/core/cluster/cluster-state.ts';
 import { isOwnershipStable } from '../../../src/core/cluster/ownership-change.ts';
 import { nodeId, partition } from '../../../src/core/ids.ts';
-import { restoredCluster } from '../../../src/features/backups/restored-cluster.ts';
+import { coverageOf, restoredCluster } from '../../../src/features/backups/restored-cluster.ts';
 import { systemRandom } from '../../../src/platform/system/system-random.ts';
 import { backupOf, restoreFolders, restoreTo, type TakenBackup } from '../../support/backups.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
@@ -142,7 +142,7 @@ it('the addresses that the old cluster announced are dropped', async () => {
 
 it('partitions that are in none of the backups are counted', async () => {
   const taken = await backups(['n1']);
-  const { missing, members } = restoredCluster(taken, systemRandom());
+  const { members } = restoredCluster(taken, systemRandom());
   const held = cluster.node('n1').membership.view?.partitionsOf(nodeId('n1')).length ?? 0;
-  expect([missing, members]).toEqual([PARTITIONS - held, cluster.ids]);
+  expect([coverageOf(taken).missing.length, members]).toEqual([PARTITIONS - held, cluster.ids]);
 });

@@ -1,5 +1,9 @@
 /** Backups of paged values. */
-import { beforeEach, describe, expect, it } from 'vitest';
+import { mkdtemp, readdir, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
+import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { objectKey, partition } from '../../../src/core/ids.ts';
 import { BackupReader } from '../../../src/features/backups/backup-reader.ts';
 import { foundBackup, receiveBackup } from '../../../src/features/backups/backup-transfer.ts';
@@ -7,6 +11,8 @@ import { PageAudit } from '../../../src/features/backups/page-audit.ts';
 import { loadHashes } from '../../../src/platform/system/hash.ts';
 import { messageKind } from '../../simulator/trace.ts';
 import { atOnce, backupOf, restoreFolders, type TakenBackup } from '../../support/backups.ts';
+import { CannedServer } from '../../support/canned-server.ts';
+import { quorate } from '../../support/command-line.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { itemAt, itemsUpTo, LargeList } from '../../support/large-lists.ts';
 import { MemoryStateTable } from '../../support/memory-devices.ts';
@@ -103,6 +109,21 @@ describe('a backup of an owner that has a head without its pages', () => {
     });
     expect(backup.metadata.gaps).toEqual([]);
     expect(await restoredItems([backup])).toEqual(itemsUpTo(ITEMS));
+  });
+
+  it('is kept by `quorate backup` if they do not come, with an exit code of its own', async () => {
+    const body = await cluster.settle(buffer(cluster.node('n3').backups.begin().frames));
+    const starting = {
+      status: 503,
+      headers: { 'content-type': 'application/problem+json' },
+      body: JSON.stringify({ status: 503, code: 'not-ready', detail: 'starting' }),
+    };
+    const node = await CannedServer.start(({ target }) => (target === '/v1/backup' ? { status: 200, body } : starting));
+    const folder = await mkdtemp(join(tmpdir(), 'quorate-pages-'));
+    onTestFinished(() => node.stop().then(() => rm(folder, { recursive: true })));
+    const stderr = expect.stringContaining('"queue" in bucket lists is incomplete');
+    expect(await quorate(['backup', folder, '--url', node.address])).toMatchObject({ code: 9, stderr });
+    expect(await readdir(folder)).toEqual(['state']);
   });
 
   it('names the key if they do not come, and is completed by the backup of another owner', async () => {
