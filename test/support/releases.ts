@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { registryEnvironment } from './registry.ts';
 
-const PREVIOUS = { version: '0.12.0', commit: 'a003c310db14d1911bf8268374b5e0469c763094' };
+const PREVIOUS = { version: '0.13.0', commit: '2985ddaf19b87760ba9e872c8a52582768e1747a' };
 
 /** Vitest runs this file where it is, and `npm run faults` its compiled copy in `dist/`. */
 const ROOT = fileURLToPath(new URL(import.meta.url.endsWith('.ts') ? '../..' : '../../..', import.meta.url));

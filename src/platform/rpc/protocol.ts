@@ -6,11 +6,11 @@
  */
 
 /** Incremented with every release. Two nodes use the highest version that both support. */
-export const PROTOCOL_VERSION = 24;
+export const PROTOCOL_VERSION = 25;
 /** The lowest version that this release still supports, for rolling upgrades. */
-export const PROTOCOL_VERSION_MIN = 23;
+export const PROTOCOL_VERSION_MIN = 24;
 /** The first release with {@link PROTOCOL_VERSION_MIN}. Earlier ones must be upgraded to it first. */
-export const RELEASE_MIN = '0.12.0';
+export const RELEASE_MIN = '0.13.0';
 /**
  * The latest folder format, and the first of the supported versions and releases that reads it. A node with that format
  * rejects earlier ones. This changes nothing unless the previous release cannot read the format.

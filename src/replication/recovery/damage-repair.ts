@@ -144,8 +144,6 @@ export class DamageRepair {
   /** An owner may have hints too: from its time as a fallback, for the owner that it replaces. */
   private async queryHints(view: MembershipView, key: DamagedKey, id: NodeId): Promise<KeyReply> {
     const outcome = await this.request(view, key, id, READ_HINT);
-    // Legacy: an owner with 0.12.0 shows no hints. If the conflict is one of views, it also refuses the next query.
-    if (outcome.kind === 'refused' && outcome.code === 'conflict' && view.holds(id, key.partition)) return hintReply();
     if (outcome.kind !== 'reply') return failureOf(outcome);
     const reply = tryDecode(() => ({ held: readHintReply(outcome.body) }));
     return reply === undefined ? 'silent' : hintReply(reply.held?.container);

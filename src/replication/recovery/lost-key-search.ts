@@ -169,8 +169,6 @@ export class LostKeySearch {
     const out = new ByteWriter();
     writeHintedKeysQuery(out, query);
     const outcome = await this.deps.calls.request(member, FIND_HINTED_KEYS, out.view(), PULL_CALL_MS);
-    // Legacy: 0.12.0 cannot tell, and its hints have only the minute to arrive.
-    if (outcome.kind === 'refused' && outcome.code === 'not-supported') return [];
     return outcome.kind === 'reply' ? tryDecode(() => readHintedKeys(outcome.body)) : undefined;
   }
 

@@ -26,11 +26,11 @@ import {
 import type { TcpTransport } from './tcp-transport.ts';
 
 const [A, B] = [nodeId('a'), nodeId('b')];
-const NEXT: OwnVersions = { least: PROTOCOL_VERSION, latest: PROTOCOL_VERSION + 1, release: '0.13.0' };
-const LATER: OwnVersions = { least: PROTOCOL_VERSION + 1, latest: PROTOCOL_VERSION + 2, release: '0.14.0' };
-/** Release 0.12.0. */
-const BEFORE: OwnVersions = { least: 22, latest: 23, release: '0.11.0' };
-const TOO_OLD: OwnVersions = { least: 21, latest: 22, release: '0.10.0' };
+const NEXT: OwnVersions = { least: PROTOCOL_VERSION, latest: PROTOCOL_VERSION + 1, release: '0.14.0' };
+const LATER: OwnVersions = { least: PROTOCOL_VERSION + 1, latest: PROTOCOL_VERSION + 2, release: '0.15.0' };
+/** Release 0.13.0. */
+const BEFORE: OwnVersions = { least: 23, latest: 24, release: '0.12.0' };
+const TOO_OLD: OwnVersions = { least: 22, latest: 23, release: '0.11.0' };
 const OWN_RANGE = `${PROTOCOL_VERSION_MIN} to ${PROTOCOL_VERSION}`;
 const MAGIC = 0x54_52_51_ab;
 const VERSION_OF_0_1 = 8;
@@ -103,7 +103,7 @@ describe('this release and the ones before and after it', () => {
   it('part for good once this one requires its own version', async () => {
     const { a, b } = await pair(OWN_VERSIONS, BEFORE);
     await until(() => [a, b].every(({ logger }) => logger.lines.some(({ message }) => message === 'connected')));
-    a.transport.requireProtocol(PROTOCOL_VERSION, '0.13.0');
+    a.transport.requireProtocol(PROTOCOL_VERSION, '0.14.0');
     await until(() => a.seen.tooOld.length > 0 && b.transport.send(A, Buffer.of(1)) === 'disconnected');
     expect([a.transport.send(B, Buffer.of(1)), a.seen.received]).toEqual(['disconnected', []]);
   });
@@ -128,7 +128,7 @@ describe('this release and the ones before and after it', () => {
 
   it.each([
     ['this one and the one after the next', OWN_VERSIONS, LATER],
-    ['0.11.0 and this one', TOO_OLD, OWN_VERSIONS],
+    ['0.12.0 and this one', TOO_OLD, OWN_VERSIONS],
   ])(
     'refuse each other when they have no version in common, and both say which one to upgrade, and to what: %s',
     async (_, old, present) => {
@@ -166,7 +166,7 @@ describe('release 0.1.0', () => {
     expect([said.u32(), said.varint(), said.u8()]).toEqual([MAGIC, PROTOCOL_VERSION, 0]);
     const dialer = 'the connecting node';
     expect(said.string()).toBe(
-      `a speaks protocol version ${OWN_RANGE}, and ${dialer} ${VERSION_OF_0_1}: upgrade ${dialer} to release 0.12.0 first`,
+      `a speaks protocol version ${OWN_RANGE}, and ${dialer} ${VERSION_OF_0_1}: upgrade ${dialer} to release 0.13.0 first`,
     );
   });
 
@@ -182,7 +182,7 @@ describe('release 0.1.0', () => {
     const a = await start('a', await freePort(), OWN_VERSIONS);
     a.transport.setPeers(peersAt({ b: port }));
     await until(() => a.seen.lost.length > 0);
-    const reason = `a speaks protocol version ${OWN_RANGE}, and b ${VERSION_OF_0_1}: upgrade b to release 0.12.0 first`;
+    const reason = `a speaks protocol version ${OWN_RANGE}, and b ${VERSION_OF_0_1}: upgrade b to release 0.13.0 first`;
     expect(a.seen.lost).toEqual([`refused: ${reason}`]);
     old.close();
   });
