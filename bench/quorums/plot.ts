@@ -19,7 +19,7 @@ import {
   staleShare,
   staleText,
   successText,
-  usageText,
+  USAGE,
 } from './text.ts';
 
 const TITLE = 'What r and w cost, and what they buy';
@@ -71,14 +71,14 @@ function columnsOf(report: QuorumsReport): readonly Column[] {
 }
 
 export function quorumsPlot(report: QuorumsReport): string {
-  const { rows, n, nodes } = report;
+  const { rows, n } = report;
   const columns = columnsOf(report);
   const heads = columns.map(
     ({ x, head: [title, unit] }) =>
       html`<text class="title" x="${x}" y="${TOP - 24}">${title}</text><text class="soft" x="${x}" y="${TOP - 9}">${unit}</text>`,
   );
   const lines = rows.map((row, i) => {
-    const isDefault = row.r === majorityOf(n) && row.w === majorityOf(n) && row.sloppy === nodes > n;
+    const isDefault = row.r === majorityOf(n) && row.w === majorityOf(n) && !row.sloppy;
     const shade = isDefault
       ? html`<rect class="shade" x="8" width="${SVG_WIDTH - 16}" height="${ROW_HEIGHT}"/>`
       : undefined;
@@ -88,9 +88,8 @@ export function quorumsPlot(report: QuorumsReport): string {
   const bottom = TOP + rows.length * ROW_HEIGHT;
   const body = html`<text class="soft" x="14" y="45">${setupText(report)}</text>
 ${heads}
-${lines}<text class="soft" x="14" y="${bottom + 20}">The default is bold. Bars show p50. A plain write first asks a majority what it replaces; with r=1, it asks one owner.</text>
-<text class="soft" x="14" y="${bottom + 36}">With more nodes than replicas, "never" needs strict quorums (sloppy=false).</text>`;
-  return svgPlot(TITLE, bottom + 50, body, '.warns{fill:currentColor}');
+${lines}<text class="soft" x="14" y="${bottom + 20}">The default is bold. Bars show p50. A plain write first asks a majority what it replaces; with r=1, it asks one owner.</text>`;
+  return svgPlot(TITLE, bottom + 34, body, '.warns{fill:currentColor}');
 }
 
 function cell({ x, bar, text, warns }: Column, row: Row, isBold: boolean): Markup {
@@ -107,7 +106,7 @@ export function quorumsPage(report: QuorumsReport): string {
   const body = html`<main>
 <header><h1>Quorate's quorums</h1>${[METHOD, ...notesOn(report)].map(paragraph)}</header>
 <div class="scroll">${{ markup: quorumsPlot(report) }}</div>
-<section><h2>Which to choose</h2>${dataTable(adviceTable(report))}${paragraph(usageText(report))}</section>
+<section><h2>Which to choose</h2>${dataTable(adviceTable(report))}${paragraph(USAGE)}</section>
 <section><h2>All figures</h2>${dataTable(figuresTable(report))}${dataTable(legendTable(report))}${paragraph(originText(report))}</section>
 </main>`;
   return htmlPage(TITLE, style, body);

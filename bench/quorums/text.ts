@@ -69,7 +69,7 @@ interface Column {
 function settingColumns({ rows }: QuorumsReport): readonly Column[] {
   const quorum: Column = {
     head: ['', 'quorum'],
-    meaning: 'strict (sloppy=false) counts only owners; sloppy, the default, also counts fallbacks',
+    meaning: 'strict, the default, counts only owners; sloppy (sloppy=true) also counts fallbacks',
     cell: ({ sloppy }) => (sloppy ? 'sloppy' : 'strict'),
   };
   return [
@@ -145,28 +145,24 @@ export function legendTable(report: QuorumsReport): Table {
 }
 
 /** The settings follow from `n` and the number of nodes alone. Where two needs lead to one, the first is shown. */
-export function adviceTable({ n, nodes, rows: measured }: QuorumsReport): Table {
+export function adviceTable({ n, rows: measured }: QuorumsReport): Table {
   const majority = majorityOf(n);
   const spare = n > majority ? `, even with ${plural(n - majority, 'node')} down` : '';
-  const whose = nodes > n ? 'of the owners' : '(the default)';
-  const advice = (need: string, r: number, w: number, price: string, isStrict = false): readonly string[] => {
-    const row = measured.find((one) => one.r === r && one.w === w && one.sloppy === (nodes > n && !isStrict));
+  const advice = (need: string, r: number, w: number, price: string): readonly string[] => {
+    const row = measured.find((one) => one.r === r && one.w === w && !one.sloppy);
     const medians = [row?.read, row?.blindWrite].map((one) => (one?.requests ? one.p50Ms.toFixed(1) : NOT_MEASURED));
-    return [need, `r=${r} w=${w}${nodes > n && isStrict ? ' sloppy=false' : ''}`, price, ...medians];
+    return [need, `r=${r} w=${w}`, price, ...medians];
   };
   const rows = [
-    advice(`fresh reads and safe writes${spare}`, majority, majority, `both wait for a majority ${whose}`, true),
-    advice('the fastest fresh reads', 1, n, 'writes fail while an owner is down', true),
+    advice(`fresh reads and safe writes${spare}`, majority, majority, 'both wait for a majority (the default)'),
+    advice('the fastest fresh reads', 1, n, 'writes fail while an owner is down'),
     advice('the fastest reads, and safe writes', 1, majority, 'reads can be stale'),
     advice('the lowest latency, or service from a single node', 1, 1, 'stale reads; a lost disk can lose writes'),
   ].filter(([, setting], i, all) => all.findIndex((row) => row[1] === setting) === i);
   return { rows: [['you need', 'choose', 'the price', 'p50 ms: read', 'write'], ...rows], words: 3 };
 }
 
-export function usageText({ n, nodes }: QuorumsReport): string {
-  const [query, option] = nodes > n ? ['&sloppy=false', ' --sloppy false'] : ['', ''];
-  return `Set them for a request with \`?r=2${query}\` or \`?w=2${query}\`, or with \`quorate bucket NAME --r 2 --w 2${option}\`.`;
-}
+export const USAGE = 'Set them for a request with `?r=2` or `?w=2`, or with `quorate bucket NAME --r 2 --w 2`.';
 
 /** What makes the figures invalid. A quorum that lacks its owners is refused with 503, which is a result. */
 export function problemsOf({ rows, n, down }: QuorumsReport): readonly string[] {
@@ -207,7 +203,7 @@ export function formatQuorums(report: QuorumsReport): string {
     formatTable(tableOf(report, (columns) => [columns.map(({ head }) => head[0]), columns.map(({ head }) => head[1])])),
     formatTable({ ...legend, rows: legend.rows.slice(1) }),
     lines(...notesOn(report)),
-    formatTable(adviceTable(report)) + lines(usageText(report)),
+    formatTable(adviceTable(report)) + lines(USAGE),
   ].join('\n');
 }
 

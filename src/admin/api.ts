@@ -110,7 +110,7 @@ export interface ClusterChanges {
   transfers(): Promise<TransfersView>;
 }
 
-/** Values expire only if `ttl` is set, or if their write specified a TTL. Quorums are sloppy unless `sloppy` is false. */
+/** Values expire only if `ttl` is set, or if their write specified a TTL. Quorums are strict unless `sloppy` is true. */
 export type EffectiveProperties = Required<Pick<BucketProperties, 'r' | 'w' | 'conflict' | 'valueBytes'>> &
   BucketProperties &
   DeletionView;

@@ -93,11 +93,11 @@ export class QuorumPredictions {
     if (!model.hasEnoughSamples)
       return { facts: { ...head, runs: 0, rows: [], waitsFor: lacking(view, reports) }, simulation };
     while (simulation.proceed(Math.ceil(OUTCOMES_AT_ONCE / model.n ** 2))) await deps.tickBudget.nextStep();
-    const rows = await this.rowsOf(simulation, members.length);
+    const rows = await this.rowsOf(simulation, view.state.settings.sloppy === true && members.length > n);
     return { facts: { ...head, runs: simulation.runs, rows, waitsFor: [] }, simulation };
   }
 
-  private async rowsOf(simulation: QuorumSimulation, nodes: number): Promise<readonly QuorumRow[]> {
+  private async rowsOf(simulation: QuorumSimulation, countsFallbacks: boolean): Promise<readonly QuorumRow[]> {
     const { n } = simulation;
     const reads: Percentiles[] = [];
     const writes: Percentiles[] = [];
@@ -113,7 +113,7 @@ export class QuorumPredictions {
         const setting = { r: i + 1, w: j + 1 };
         const survives = { reads: n - setting.r, writes: n - setting.w };
         const stale = AFTER_MS.map((afterMs) => readsAfter(simulation, setting, afterMs));
-        const mustBeStrict = nodes > n && setting.r + setting.w > n;
+        const mustBeStrict = countsFallbacks && setting.r + setting.w > n;
         rows.push({ ...setting, ...(mustBeStrict && { sloppy: false }), read, write, survives, stale });
         await this.deps.tickBudget.nextStep();
       }

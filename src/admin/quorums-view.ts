@@ -58,7 +58,7 @@ export interface QuorumAim {
 export interface QuorumSetting {
   readonly r: number;
   readonly w: number;
-  /** Present if `r + w > n` and there are more nodes than `n`: such quorums overlap only if they are strict. */
+  /** Present if `r + w > n` and the cluster counts fallbacks by default: such quorums overlap only if they are strict. */
   readonly sloppy?: false;
 }
 

@@ -192,7 +192,7 @@ export interface KeysOptions extends Pick<CallOptions, 'timeoutMs' | 'signal'> {
   readonly reverse?: boolean | undefined;
   /**
    * How many owners of each partition must respond. Default: a majority in a linearizable bucket. Elsewhere the bucket's
-   * `r`. If fewer respond, one is enough, unless the bucket has `sloppy: false`.
+   * `r`. Only in a bucket with `sloppy: true` is one enough if fewer respond.
    */
   readonly r?: CountLevel | undefined;
   /**

@@ -20,8 +20,13 @@ export interface ProblemFields {
   readonly epoch?: number;
   readonly required?: number;
   readonly acked?: readonly string[];
-  readonly failed?: readonly { readonly node: string; readonly reason: string }[];
+  /** `code` is `unreachable`, `timeout`, `not-ready`, `overloaded`, `disk-full` or `declined`. `reason` is for people. */
+  readonly failed?: readonly { readonly node: string; readonly code?: string; readonly reason: string }[];
   readonly pending?: readonly string[];
+  /** After a missed quorum: the owners of the key. */
+  readonly owners?: readonly string[];
+  /** After a missed quorum: whether the bucket is linearizable. */
+  readonly linearizable?: boolean;
   /** The current value, if a counter would have left its bounds. Missing if the key has none, which counts as 0. */
   readonly present?: { readonly value: string };
   /** The index of the operation that has made a patch fail. */

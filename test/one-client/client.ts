@@ -200,7 +200,7 @@ export class Client {
       const response = await this.send(node, bucket.name, { method: 'GET', target }, [200]);
       if (response?.status !== 200) return;
       const { items = [], keys = items.map(({ key }) => key), ...page } = response.json() as ListingJson;
-      if (page.degraded && bucket.properties.sloppy === false)
+      if (page.degraded && !bucket.properties.sloppy)
         throw new WrongResult(bucket.name, 'a listing of a strict bucket is degraded');
       if (page.degraded || !page.complete) return;
       if (keys.length > limit) throw new WrongResult(bucket.name, 'a page exceeds its limit');

@@ -55,7 +55,7 @@ export class Cluster {
     const network = new SimulatedNetwork(world, { message: ignore }, true);
     const { valueBytes } = DEFAULT_HTTP_LIMITS;
     const shape = { nodes, zones: nodes, n: OWNERS, partitions: 8, keys: 0, siblings: 32, valueBytes };
-    const config = configOf({ ...shape, durability: 'flush', clocks: [] });
+    const config = configOf({ ...shape, durability: 'flush', isStrict: true, clocks: [] });
     this.world = world;
     this.network = network;
     this.machines = config.nodes.map(({ id }, index) => {

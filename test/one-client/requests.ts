@@ -16,7 +16,7 @@ export interface Properties {
   readonly conflict: 'siblings' | 'lww' | 'linearizable';
   readonly ttl?: string;
   readonly valueBytes?: number;
-  readonly sloppy?: false;
+  readonly sloppy?: true;
 }
 
 /** How often writes have a feature. Each seed has its own mix, since one feature can hide the faults of another. */
@@ -55,14 +55,14 @@ export const isLarge = ({ value }: Item): boolean => String(value).endsWith(LARG
 export const pathOf = ({ bucket, name, type }: Address): string =>
   type === 'value' ? `/v1/kv/${bucket}/${name}` : `/v1/types/${type}/${bucket}/${name}`;
 
-/** Linearizable and strict buckets stay so, while `siblings` and `lww` may change into each other. */
+/** Linearizable and sloppy buckets stay so, while `siblings` and `lww` may change into each other. */
 export function drawProperties(dice: Dice, { conflict, sloppy }: Properties): Properties {
   const other = ({ siblings: 'lww', lww: 'siblings', linearizable: 'linearizable' } as const)[conflict];
   return {
     conflict: dice.chance(0.2) ? other : conflict,
     ...(dice.chance(0.5) && { ttl: dice.pick(['3s', '5s', '60s']) }),
     ...(dice.chance(0.15) && { valueBytes: VALUE_BYTES }),
-    ...(sloppy === false && { sloppy }),
+    ...(sloppy && { sloppy }),
   };
 }
 

@@ -30,8 +30,7 @@ type Note = (text: string) => void;
 export function drawStall(dice: Dice, cluster: Cluster, key: Key, note: Note): Stall {
   if (dice.chance(0.55)) return new LateArrival(cluster, key, note);
   const { bucket } = key;
-  const hasFallbacks =
-    cluster.machines.length > OWNERS && bucket.properties.sloppy !== false && !isLinearizable(bucket);
+  const hasFallbacks = cluster.machines.length > OWNERS && bucket.properties.sloppy === true && !isLinearizable(bucket);
   const state = dice.pick(['is paused', 'is paused', 'is cut off', 'runs'] as const);
   return new LateBeginning(dice, cluster, state, hasFallbacks, note);
 }

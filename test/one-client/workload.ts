@@ -38,7 +38,7 @@ export class Workload {
   private readonly readsOneShare: number;
   private ids = 0;
 
-  /** `layout` draws partition keys and strict buckets, so that it does not change what `dice` draws. */
+  /** `layout` draws partition keys and sloppy buckets, so that it does not change what `dice` draws. */
   constructor(
     private readonly dice: Dice,
     private readonly layout: Dice,
@@ -46,9 +46,9 @@ export class Workload {
     private readonly nextNode: () => Machine,
   ) {
     const suffix = layout.chance(0.3) ? '~group' : '';
-    const isStrict = layout.chance(0.15);
+    const isSloppy = !layout.chance(0.6);
     const all = (['siblings', 'lww', 'linearizable'] as const).map(
-      (conflict, at) => new Bucket(`b${at}${suffix}`, { conflict, ...(isStrict && { sloppy: false }) }),
+      (conflict, at) => new Bucket(`b${at}${suffix}`, { conflict, ...(isSloppy && { sloppy: true }) }),
     );
     const kinds = dice.chance(0.5) ? all : [dice.pick(all)];
     for (let count = dice.pick([1, 2, 5, 9]); count > 0; count--) this.newKey(dice.pick(kinds), `k${count}`);

@@ -28,6 +28,8 @@ export interface InProcessOptions {
   readonly indexLimits?: IndexLimits;
   /** Nodes are in these zones in turn. Left out: 3. */
   readonly zones?: number;
+  /** Whether the cluster is created with `sloppy: true`. */
+  readonly sloppy?: boolean;
   /** How often ended actors are looked for. Left out: as in production. */
   readonly retirementMs?: number;
   /**
@@ -86,7 +88,8 @@ export class InProcessCluster {
     this.clock = beside?.clock ?? new ManualClock();
     this.seed = beside === undefined ? 1 : 1 + SEEDS_BETWEEN;
     this.network = beside?.network ?? new MemoryNetwork(this.clock);
-    this.config = configOf(nodes, n, partitions, zones, beside === undefined ? 0 : PORTS_BETWEEN);
+    const config = configOf(nodes, n, partitions, zones, beside === undefined ? 0 : PORTS_BETWEEN);
+    this.config = options.sloppy ? { ...config, replication: { ...config.replication, sloppy: true } } : config;
     this.retirementMs = options.retirementMs;
     this.indexLimits = options.indexLimits;
     this.remembersWrites = options.remembersWrites === true;
@@ -305,7 +308,7 @@ export function configOf(count: number, n: number, partitions: number, zones: nu
   return {
     cluster: 'test',
     partitions,
-    replication: { n, r: 'quorum', w: 'quorum', sloppy: true },
+    replication: { n, r: 'quorum', w: 'quorum', sloppy: false },
     durability: 'flush',
     nodes,
     join: [],

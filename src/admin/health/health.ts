@@ -183,5 +183,5 @@ function failure(own: readonly { readonly quorum: DefaultQuorum; readonly share:
 /** Does not name the buckets, because the reader may have no right to see them. */
 function inBuckets({ kind, level, isLinearizable, isSloppy }: DefaultQuorum): string {
   if (isLinearizable) return `${kind} in buckets that are linearizable`;
-  return `${kind} in buckets with ${kind === 'reads' ? `r=${level}` : `w=${level}${isSloppy ? '' : ' and sloppy=false'}`}`;
+  return `${kind} in buckets with ${kind === 'reads' ? `r=${level}` : `w=${level}${isSloppy ? ' and sloppy=true' : ''}`}`;
 }

@@ -40,7 +40,7 @@ async function quorums(options: QuorumsOptions): Promise<number> {
 }
 
 const STRICT =
-  'with more nodes than n, 0 stale reads needs sloppy=false, in each request or with `quorate bucket NAME --sloppy false`\n';
+  'this cluster has sloppy=true, so 0 stale reads needs sloppy=false, in each request or with `quorate bucket NAME --sloppy false`\n';
 const MEASURE = 'to measure each r and w now, run `quorate bench quorums`; with `--url URL` it loads this cluster\n';
 
 function describe({ rows, waitsFor, aim, best, samples, runs }: QuorumsView): string {

@@ -9,10 +9,6 @@ import {
   problem,
   type RecordedRequest,
 } from '../../../test/support/canned-server.ts';
-import { messageOf } from '../../platform/contracts/errors.ts';
-import { CATCHING_UP, NO_INCARNATION } from '../../replication/membership/serving-state.ts';
-import { noActorYet } from '../../replication/replica/partition/key-facts.ts';
-import { checkBackpressure } from '../../replication/replica/preconditions.ts';
 import type { ClientOptions } from '../call-options.ts';
 import { QuorateClient } from '../quorate-client.ts';
 
@@ -20,8 +16,12 @@ const servers: CannedServer[] = [];
 afterEach(() => Promise.all(servers.splice(0).map((server) => server.stop())));
 
 const DEGRADE = { degrade: true } as const;
-const REFUSED = problem(503, 'quorum-impossible', 'Quorum impossible', '1 of 2', { outcome: 'not_applied' });
-const UNKNOWN = problem(504, 'quorum-not-met', 'Quorum not met', '1 of 2', { outcome: 'unknown' });
+const ORDINARY = { linearizable: false };
+const REFUSED = problem(503, 'quorum-impossible', 'Quorum impossible', '1 of 2', {
+  ...ORDINARY,
+  outcome: 'not_applied',
+});
+const UNKNOWN = problem(504, 'quorum-not-met', 'Quorum not met', '1 of 2', { ...ORDINARY, outcome: 'unknown' });
 const NOT_READY = problem(503, 'not-ready', 'Not ready', 'starting', { outcome: 'not_applied' });
 const OVERLOADED = problem(429, 'overloaded', 'Overloaded', 'full', { outcome: 'not_applied' });
 const BAD_GATEWAY: CannedAnswer = { status: 502, body: 'Bad Gateway' };
@@ -168,30 +168,28 @@ describe('the quorum stays', () => {
 });
 
 describe('a quorum that was missed because of a peer', () => {
-  const missedFor = (reason: string): CannedAnswer => {
-    const failed = [
-      { node: 'n2', reason: 'down' },
-      { node: 'n3', reason },
-    ];
-    return problem(503, 'quorum-impossible', 'Quorum impossible', '1 of 2', { outcome: 'not_applied', failed });
+  const missed = (more: object): CannedAnswer =>
+    problem(503, 'quorum-impossible', 'Quorum impossible', '1 of 2', { ...ORDINARY, outcome: 'not_applied', ...more });
+  const missedFor = (code: string): CannedAnswer => {
+    const down = { node: 'n2', code: 'unreachable', reason: 'down' };
+    return missed({ failed: [down, { node: 'n3', code, reason: 'in any words' }] });
   };
 
-  // The reasons come from the server's code, so that a new wording fails here.
-  it.each<readonly [string, () => unknown]>([
-    ['is overloaded', () => checkBackpressure({ isBehind: true })],
-    ['has no incarnation', () => NO_INCARNATION],
-    ['has just started', noActorYet],
-    ['is catching up', () => `this node ${CATCHING_UP}`],
-  ])('stays if the peer %s', async (_name, refuse) => {
-    const reason = await Promise.resolve().then(refuse).then(messageOf, messageOf);
-    const { client, log } = await start([REFUSED, missedFor(reason)]);
-    await expect(client.put('b', 'k', 'v', DEGRADE)).rejects.toThrow(reason);
+  it.each(['overloaded', 'not-ready'])('stays if the peer is %s', async (code) => {
+    const { client, log } = await start([REFUSED, missedFor(code)]);
+    await expect(client.put('b', 'k', 'v', DEGRADE)).rejects.toThrow('in any words');
     expect(log.filter((line) => line.includes('w=1'))).toEqual([]);
   });
 
-  it.each(['suspect', 'timeout', 'too few owners are reachable'])('is lowered for the reason "%s"', async (reason) => {
-    const { client } = await start([missedFor(reason)]);
+  it.each(['unreachable', 'timeout', 'declined', 'disk-full'])('is lowered for the code %s', async (code) => {
+    const { client } = await start([missedFor(code)]);
     expect((await client.put('b', 'k', 'v', DEGRADE)).facts.degraded).toBe(true);
+  });
+
+  it.each([true, undefined])('stays if `linearizable` is %s', async (linearizable) => {
+    const { client, log } = await start([missed({ linearizable })]);
+    await expect(client.put('b', 'k', 'v', DEGRADE)).rejects.toMatchObject({ code: 'quorum-impossible' });
+    expect(log).toEqual(['0 usual']);
   });
 });
 

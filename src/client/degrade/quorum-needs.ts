@@ -27,10 +27,10 @@ const NEEDS_MAX = 1024;
  * from its errors. A prediction errs towards asking the node: it takes the widest scope that explains them.
  */
 export class QuorumNeeds {
-  private readonly needs = new Map<string, Need>();
+  private readonly needs = new Map<string, Need & { readonly mayLower: boolean }>();
 
-  /** Records that a node with this reach has had fewer than `required` replies. */
-  async learn(quorum: AskedQuorum, reach: Reach, required: number): Promise<void> {
+  /** Records that a node with this reach has had fewer than `required` replies. `mayLower`: the bucket is not linearizable. */
+  async learn(quorum: AskedQuorum, reach: Reach, required: number, mayLower: boolean): Promise<void> {
     const name = nameAt(quorum, reach);
     let scope = this.needs.get(name)?.scope ?? 'members';
     for (const one of SCOPES.slice(SCOPES.indexOf(scope), mayBeLocal(quorum, reach) ? undefined : -1)) {
@@ -39,7 +39,11 @@ export class QuorumNeeds {
       break;
     }
     if (this.needs.size >= NEEDS_MAX) this.clear();
-    this.needs.set(name, { required, scope });
+    this.needs.set(name, { required, scope, mayLower });
+  }
+
+  mayLower(quorum: AskedQuorum, reach: Reach): boolean {
+    return this.needs.get(nameAt(quorum, reach))?.mayLower ?? false;
   }
 
   knows(quorum: AskedQuorum, reach: Reach): boolean {

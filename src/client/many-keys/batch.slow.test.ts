@@ -9,7 +9,11 @@ import { ClientError } from '../client-error.ts';
 import { QuorateClient } from '../quorate-client.ts';
 import { type BatchItem, throwIfFailed } from './batch.ts';
 
-const REFUSED = { outcome: 'not_applied', failed: [{ node: 'n2', reason: 'down' }], pending: ['n3'] } as const;
+const REFUSED = {
+  outcome: 'not_applied',
+  failed: [{ node: 'n2', code: 'unreachable', reason: 'down' }],
+  pending: ['n3'],
+} as const;
 
 /** Records the requests, and refuses some keys. */
 class FussyStore extends MemoryNodeApi {

@@ -43,7 +43,7 @@ export function writeProblemOf(response: NodeResponse): ClientError {
 
 export function describedProblem(fields: Fields, response: NodeResponse): ClientError {
   const { status, headers } = response;
-  const { code, title, detail, outcome, retryable, epoch, required, acked } = fields;
+  const { code, title, detail, outcome, retryable, epoch, required, acked, owners, linearizable } = fields;
   if (typeof code !== 'string') return badResponse(response, `status ${status} without a problem document`);
   const retryAfterS = Number(headers.get('retry-after') ?? Number.NaN);
   const problem: ProblemFields = {
@@ -57,6 +57,8 @@ export function describedProblem(fields: Fields, response: NodeResponse): Client
       epoch: typeof epoch === 'number' ? epoch : undefined,
       required: typeof required === 'number' ? required : undefined,
       acked: Array.isArray(acked) ? acked.map(String) : undefined,
+      owners: Array.isArray(owners) ? owners.map(String) : undefined,
+      linearizable: typeof linearizable === 'boolean' ? linearizable : undefined,
       retryAfterS: Number.isFinite(retryAfterS) ? retryAfterS : undefined,
     }),
     ...detailsIn(fields),
@@ -80,9 +82,9 @@ export function outcomeOf(outcome: unknown): WriteOutcome | undefined {
   return outcome === 'not_applied' || outcome === 'unknown' ? outcome : undefined;
 }
 
-function failureOf(failure: unknown): { node: string; reason: string } {
-  const { node, reason } = fieldsOf(failure);
-  return { node: String(node), reason: String(reason) };
+function failureOf(failure: unknown): { node: string; code?: string; reason: string } {
+  const { node, code, reason } = fieldsOf(failure);
+  return { node: String(node), ...(typeof code === 'string' && { code }), reason: String(reason) };
 }
 
 /** For a response that is not from Quorate. If its sender had the body of a write, it may have forwarded it. */

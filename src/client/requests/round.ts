@@ -10,8 +10,10 @@
  * 4. Once a node has missed the quorum, and no other is left to ask, the call does not wait for those that hang. After
  *    any other rejection it does: the cluster may be whole, and their pause brief.
  */
+
 import { jitteredBackoffMs } from '../../core/backoff.ts';
 import { invariant } from '../../core/invariant.ts';
+import { isMissedQuorum } from '../../platform/contracts/errors.ts';
 import { ClientError } from '../client-error.ts';
 import type { KeyUse, NodeFacts, NodeOrder } from '../routing/node-order.ts';
 import { Attempt, type AttemptResult, type NodeRequest, type Step } from './attempt.ts';
@@ -63,8 +65,7 @@ export const NODE_FAILED: ReadonlySet<string> = new Set([
 export const isTimeout = ({ problem }: ClientError): boolean => problem.status === 504;
 
 /** The node has not reached the quorum of the request, or knows that it cannot. */
-export const lacksQuorum = ({ code }: ClientError): boolean =>
-  code === 'quorum-impossible' || code === 'quorum-not-met' || code === 'deadline-exceeded';
+export const lacksQuorum = ({ code }: ClientError): boolean => isMissedQuorum(code);
 
 /**
  * The pause between two rounds over all nodes. Heartbeats come every 300 ms: by then the nodes know that one is back.

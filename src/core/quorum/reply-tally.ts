@@ -4,14 +4,14 @@ import type { QuorumRequirement } from './quorum-spec.ts';
 export type QuorumOutcome = 'pending' | 'met' | 'failed';
 
 /** Each queried node is in one of the lists. */
-export interface TallyReport<N> {
+export interface TallyReport<N, Why> {
   readonly acked: readonly N[];
-  readonly failed: readonly { readonly node: N; readonly reason: string }[];
+  readonly failed: readonly { readonly node: N; readonly why: Why }[];
   readonly pending: readonly N[];
 }
 
 /** An `unqueried` node counts as able to reply. An object says why the node has failed. */
-type ReplyState = 'unqueried' | 'queried' | 'acked' | { readonly reason: string };
+type ReplyState<Why = unknown> = 'unqueried' | 'queried' | 'acked' | { readonly why: Why };
 
 /**
  * Counts the replies to one read or write, and decides whether its quorum is met or has become impossible.
@@ -29,11 +29,11 @@ type ReplyState = 'unqueried' | 'queried' | 'acked' | { readonly reason: string 
  *
  * Law 3 constrains the caller: a fallback for an owner is named before that owner's failure is added.
  */
-export class ReplyTally<N> {
+export class ReplyTally<N, Why = unknown> {
   private readonly ownerCount: number;
   /** The owners, then the fallbacks. There are so few that a linear search is fastest. */
   private nodes: readonly N[];
-  private readonly states: ReplyState[];
+  private readonly states: ReplyState<Why>[];
   /** The i-th fallback replaces the i-th of these owners. */
   private replaced: readonly N[] = NOBODY;
   /** How many of the counted owners have acked themselves. */
@@ -54,7 +54,7 @@ export class ReplyTally<N> {
   ) {
     this.ownerCount = owners.length;
     this.nodes = owners;
-    this.states = new Array<ReplyState>(owners.length).fill(state);
+    this.states = new Array<ReplyState<Why>>(owners.length).fill(state);
     this.outcome = this.evaluate();
   }
 
@@ -103,15 +103,15 @@ export class ReplyTally<N> {
     return this.settle(node, 'acked');
   }
 
-  failed(node: N, reason: string): QuorumOutcome {
-    return this.settle(node, { reason });
+  failed(node: N, why: Why): QuorumOutcome {
+    return this.settle(node, { why });
   }
 
-  report(): TallyReport<N> {
+  report(): TallyReport<N, Why> {
     const withState = (state: ReplyState): N[] => this.nodes.filter((_, index) => this.states[index] === state);
     const failed = this.nodes.flatMap((node, index) => {
       const state = this.states[index];
-      return typeof state === 'object' ? [{ node, reason: state.reason }] : [];
+      return typeof state === 'object' ? [{ node, why: state.why }] : [];
     });
     return { acked: withState('acked'), failed, pending: withState('queried') };
   }
@@ -120,7 +120,7 @@ export class ReplyTally<N> {
     return this.requirements.find((requirement) => !this.isMet(requirement));
   }
 
-  private settle(node: N, state: ReplyState): QuorumOutcome {
+  private settle(node: N, state: ReplyState<Why>): QuorumOutcome {
     const index = this.indexOf(node);
     const before = this.states[index];
     if (before !== 'unqueried' && before !== 'queried') return this.outcome;

@@ -307,7 +307,7 @@ function shareOf(limit: number, fraction: number): number {
   return Math.min(limit, Math.ceil(limit * fraction + DEVIATIONS * Math.sqrt(limit * fraction * (1 - fraction))));
 }
 
-/** The request's `r`, or else the bucket's, which a strict bucket requires (rule strict-buckets). Errors: bad-parameter. */
+/** The request's `r`, or else the bucket's, which a sloppy bucket only prefers (rule strict-buckets). Errors: bad-parameter. */
 function quorumOf(view: MembershipView, { bucket, r }: ListKeysRequest): ListingQuorum {
   const { state } = view;
   if (r === undefined && consistencyOf(state, bucket) === 'eventual') {

@@ -45,11 +45,12 @@ export const ERROR_CODES = [
 export type ErrorCode = (typeof ERROR_CODES)[number];
 
 /**
- * Causes that nodes act on, and that an error code does not tell apart. Clients never see them.
+ * Causes that nodes act on, and that an error code does not tell apart.
  *
  * - `stale-timestamp`: an LWW write took so long to reach its owner that its timestamp is too old to be stored.
+ * - `declined`: the node is neither starting nor overloaded, but lacks what this request needs, as it may in an outage.
  */
-export const SUBCODES = ['stale-timestamp'] as const;
+export const SUBCODES = ['stale-timestamp', 'declined'] as const;
 
 export type Subcode = (typeof SUBCODES)[number];
 
@@ -63,12 +64,37 @@ export interface PeerError {
 /** The outcome of a write that was not acknowledged: certainly not applied, or unknown. It is never rolled back. */
 export type WriteOutcome = 'not_applied' | 'unknown';
 
+/**
+ * Why a node did not count for a quorum:
+ *
+ * - `unreachable`, `timeout`: it is down, cut off or silent;
+ * - `not-ready`, `overloaded`: it is starting, resyncing or behind with its work, which usually passes soon;
+ * - `disk-full`: it has no space for the write;
+ * - `declined`: it has responded, but cannot serve this request, for example because it reaches too few owners itself.
+ */
+export const FAILURE_CODES = ['unreachable', 'timeout', 'not-ready', 'overloaded', 'disk-full', 'declined'] as const;
+
+export type FailureCode = (typeof FAILURE_CODES)[number];
+
+export interface NodeFailure {
+  readonly node: string;
+  readonly code: FailureCode;
+  /** For people. */
+  readonly reason: string;
+}
+
+export const isMissedQuorum = (code: string): boolean =>
+  code === 'quorum-impossible' || code === 'quorum-not-met' || code === 'deadline-exceeded';
+
 /** Additional fields of the error's problem document. */
 export interface ErrorDetails {
   readonly required?: number;
   readonly acked?: readonly string[];
-  readonly failed?: readonly { readonly node: string; readonly reason: string }[];
+  readonly failed?: readonly NodeFailure[];
   readonly pending?: readonly string[];
+  /** After a missed quorum: the owners of the key, and whether its bucket is linearizable. */
+  readonly owners?: readonly string[];
+  readonly linearizable?: boolean;
   readonly outcome?: WriteOutcome;
   readonly retryable?: boolean;
   readonly epoch?: number;
@@ -82,7 +108,11 @@ export interface ErrorDetails {
 }
 
 /** Names the nodes that a request has lacked: `n2: down; n3: no response yet`. Empty if the error names none. */
-export function describeMissingNodes({ failed = [], pending = [] }: Pick<ErrorDetails, 'failed' | 'pending'>): string {
+export function describeMissingNodes(nodes: {
+  readonly failed?: readonly Omit<NodeFailure, 'code'>[];
+  readonly pending?: readonly string[];
+}): string {
+  const { failed = [], pending = [] } = nodes;
   const silent = pending.map((node) => ({ node, reason: 'no response yet' }));
   return [...failed, ...silent].map(({ node, reason }) => `${node}: ${reason}`).join('; ');
 }

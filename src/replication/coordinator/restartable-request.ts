@@ -6,6 +6,7 @@ import { StoreError } from '../../platform/contracts/errors.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { GetRequest, ListKeysRequest, WriteRequest } from './api.ts';
 import { type ClusterDeps, requireView } from './coordinator-deps.ts';
+import { withKeyPlacement } from './key-placement.ts';
 import { latestEpoch, withTimeLeft } from './outdated-view.ts';
 
 /** A request waits for a view only during this share of its timeout, so that its client can still try another node. */
@@ -65,8 +66,8 @@ export class RestartableRequest<Request extends GetRequest | WriteRequest | List
 
   async recover(error: unknown, startedMs: number): Promise<Result> {
     const result = this.isRestartable(error) ? await this.restartInNewerView(startedMs) : undefined;
-    if (result === undefined) throw error;
-    return result;
+    if (result !== undefined) return result;
+    throw 'key' in this.request ? withKeyPlacement(this.deps, this.request, error) : error;
   }
 
   /** Undefined if the view was not outdated, or no newer one has come in time. */

@@ -134,7 +134,7 @@ describe('an error of the store', () => {
     const details = {
       required: 2,
       acked: ['n2'],
-      failed: [{ node: 'n1', reason: 'down' }],
+      failed: [{ node: 'n1', code: 'unreachable', reason: 'down' }],
       pending: ['n3'],
       outcome: 'unknown',
       retryable: true,

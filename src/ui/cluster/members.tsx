@@ -33,8 +33,8 @@ export function Members({ cluster, ring }: MembersProps): VNode {
   const versions = new Set(nodes.data?.nodes.flatMap((report) => ('version' in report ? report.version : [])));
   const isEmpty = nodes.data?.nodes.every((report) => 'objects' in report && report.objects === 0) === true;
   const { n, partitions, settings, leader } = cluster;
-  const strict = settings.sloppy === false ? ', sloppy=false' : '';
-  const note = `${count(partitions, 'partition')}, ${count(n, 'copy', 'copies')} of each; r=${settings.r}, w=${settings.w}${strict}`;
+  const sloppy = settings.sloppy === true ? ', sloppy=true' : '';
+  const note = `${count(partitions, 'partition')}, ${count(n, 'copy', 'copies')} of each; r=${settings.r}, w=${settings.w}${sloppy}`;
   return (
     <Section title="Nodes" note={note}>
       <table class="reflow">

@@ -18,7 +18,7 @@ export function QuorumsPage({ n = 3 }: { readonly n?: number | undefined }): VNo
   const [chosen, choose] = useState<{ readonly r?: number; readonly w?: number }>({});
   const { r = majority, w = majority } = chosen;
   const chooseLevel = (name: 'r' | 'w') => (level: string) => choose({ ...chosen, [name]: Number(level) });
-  const [isSloppy, setSloppy] = useState(true);
+  const [isSloppy, setSloppy] = useState(false);
   const [explanation, setExplanation] = useState<Explanation | undefined>(undefined);
   const { isBusy, error, run } = useAction();
   const levels = Array.from({ length: n }, (_, i) => String(i + 1));

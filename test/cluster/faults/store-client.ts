@@ -116,7 +116,7 @@ export class StoreClient {
   private async read(key: string, isRetry = false): Promise<Known | undefined> {
     const strict = isStrict(key);
     const ended = this.deps.ledger.beginRead(strict, key);
-    const query = `r=quorum${strict ? '&sloppy=false' : ''}`;
+    const query = `r=quorum${strict ? '' : '&sloppy=true'}`;
     const answer = await this.ask(key, query, {}, isRetry).catch((error: Error) => error);
     const known = isAnswer(answer) ? this.shownBy(answer) : undefined;
     ended(known?.seen);
@@ -136,7 +136,7 @@ export class StoreClient {
     const id = `${this.name}-${this.written++}`;
     const write: OpenWrite = { id, key, kind, isBlind: known === undefined, seen: known?.seen ?? [] };
     const strict = isStrict(key);
-    const quorum = strict ? 'w=quorum&sloppy=false' : `w=${this.deps.w ?? dice.pick(['one', 'quorum'])}`;
+    const quorum = strict ? 'w=quorum' : `w=${this.deps.w ?? dice.pick(['one', 'quorum'])}&sloppy=true`;
     const query = isShared(key) ? `${quorum}&explain=true` : quorum;
     const method = kind === 'put' ? 'PUT' : 'DELETE';
     const sent: Sent = {

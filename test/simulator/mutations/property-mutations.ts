@@ -74,7 +74,7 @@ export const PROPERTY_MUTATIONS: readonly Mutation[] = [
     ...STRICT,
     name: 'requests count fallbacks in a strict cluster',
     file: 'core/cluster/bucket-properties.js',
-    find: ' ?? settings.sloppy ?? true',
+    find: ' ?? settings.sloppy ?? false',
     replace: ' ?? true',
   },
 ];

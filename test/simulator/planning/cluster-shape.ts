@@ -9,7 +9,7 @@ export function configOf(shape: ClusterShape): ClusterConfig {
   return {
     cluster: 'simulated',
     partitions: shape.partitions,
-    replication: { n: shape.n, r: 'quorum', w: 'quorum', sloppy: true },
+    replication: { n: shape.n, r: 'quorum', w: 'quorum', sloppy: !shape.isStrict },
     durability: shape.durability,
     nodes: shape.owners === undefined ? nodes : placed(nodes, shape, shape.owners),
     join: [],

@@ -80,7 +80,13 @@ export function drawPlan(seed: number, wanted?: readonly Feature[]): Plan {
   };
   const plan = added(empty, WORKLOADS, features);
   const faults = [...plan.faults, ...drawFaults(plan, features)];
-  return added({ ...plan, operations: drawOperations(plan, features), faults }, REARRANGEMENTS, features);
+  const complete = added({ ...plan, operations: drawOperations(plan, features), faults }, REARRANGEMENTS, features);
+  return complete.shape.isStrict && !features.has('cluster-settings') ? withDefaultQuorums(complete) : complete;
+}
+
+/** Clients that set nothing are judged as those that ask for strict quorums. */
+function withDefaultQuorums(plan: Plan): Plan {
+  return { ...plan, operations: plan.operations.map((one) => ({ ...one, sloppy: false, omitsSloppy: true })) };
 }
 
 function added(plan: Plan, additions: Additions, features: Features): Plan {

@@ -7,6 +7,7 @@ import { type Features, seedOf } from './swarm.ts';
 export function drawShape(seed: number, features: Features): ClusterShape {
   return {
     ...drawNodes(new Dice(seed), features),
+    ...(roll(seed, 97) < 0.7 && { isStrict: true as const }),
     ...drawMetadataLog(seed),
     ...drawExchange(seed),
     ...drawHintBytes(seed),

@@ -94,6 +94,8 @@ export interface ClusterShape {
   /** Of the first partition, by machine, in order. Undefined: as planned. */
   readonly owners?: readonly number[] | undefined;
   readonly durability: 'flush' | 'os';
+  /** The cluster is created with the default, strict quorums. Left out: with `sloppy: true`. */
+  readonly isStrict?: true;
   readonly keys: number;
   /** See `key-names.ts`. Left out: the whole key chooses the partition. */
   readonly hasPartitionKeys?: true;

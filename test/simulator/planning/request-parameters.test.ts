@@ -43,7 +43,7 @@ it('everything that a request may have is drawn now and then', () => {
         ))
           drawn.add(name as keyof Asks);
   }
-  const all: Record<keyof Required<Asks>, true> = {
+  const all: Record<Exclude<keyof Asks, 'omitsSloppy'>, true> = {
     ...{ timeoutMs: true, level: true, owners: true, sloppy: true, ttlMs: true, variant: true, explain: true },
     ...{
       readLevel: true,

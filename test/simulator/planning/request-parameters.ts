@@ -25,6 +25,8 @@ export interface Asks {
   readonly owners?: CountLevel;
   /** False: only owners count. */
   readonly sloppy?: boolean;
+  /** `sloppy` is the cluster's default, and the request does not name it. */
+  readonly omitsSloppy?: true;
   readonly ttlMs?: number | undefined;
   /** `date`: the end of that time is sent in place of it. */
   readonly expires?: 'never' | 'date';
@@ -265,8 +267,8 @@ function drawRepetition({ bucket, nodes, dice, isChurn }: Drawing): Partial<Asks
 }
 
 /** The parameters of a read as the nodes know them. */
-export function parametersOfRead({ level, owners, sloppy, explain }: Partial<Asks>): Partial<GetRequest> {
-  return { r: level, pr: owners, sloppy, explain };
+export function parametersOfRead({ level, owners, sloppy, omitsSloppy, explain }: Partial<Asks>): Partial<GetRequest> {
+  return { r: level, pr: owners, sloppy: omitsSloppy ? undefined : sloppy, explain };
 }
 
 /** How long the value of a write lives, as the nodes take it. `nowMs` is the time by their clocks. */
@@ -278,7 +280,8 @@ export function lifeMsOf({ ttlMs, expires, again = [] }: Partial<Asks>, nowMs: n
 
 /** Those of a write. */
 export function parametersOfWrite(asks: Partial<Asks>): Partial<WriteRequest> & Pick<WriteRequest, 'returnValue'> {
-  const { level, readLevel, again, owners, sloppy, explain, variant } = asks;
+  const { level, readLevel, again, owners, omitsSloppy, explain, variant } = asks;
+  const sloppy = omitsSloppy ? undefined : asks.sloppy;
   const r = again === undefined ? readLevel : undefined;
   return { r, w: level, pw: owners, sloppy, explain, returnValue: variant === 'returnvalue' };
 }

@@ -7,10 +7,11 @@ import { type ByteReader, type ByteWriter, readList } from '../../../core/bytes.
 import { readContainer, writeContainer } from '../../../core/causality/container.ts';
 import { readDot, writeDot } from '../../../core/causality/dot.ts';
 import type { NodeId } from '../../../core/ids.ts';
-import { StoreError } from '../../../platform/contracts/errors.ts';
+import { type NodeFailure, StoreError } from '../../../platform/contracts/errors.ts';
 import type { RequestHandler } from '../../../platform/rpc/incoming.ts';
 import { defineMethod } from '../../../platform/rpc/method.ts';
 import { askNodes } from '../../../replication/coordinator/driver/ask-nodes.ts';
+import { whyFailed } from '../../../replication/coordinator/node-failures.ts';
 import { type KeyAddress, readAddress, writeAddress } from '../../../replication/replica/messages/key-address.ts';
 import type { Electorate } from '../../linearizable/paxos/electorate.ts';
 import type { PageDeps } from './page-deps.ts';
@@ -65,9 +66,10 @@ export async function replicatePages(
   });
   if (outcome === 'enough') return;
   const code = outcome === 'exhausted' && failures.at(-1)?.code === 'disk-full' ? 'disk-full' : 'quorum-impossible';
-  const failed = failures.map(({ from, reason }) => ({ node: from, reason }));
+  const failed = failures.map((failure): NodeFailure => ({ node: failure.from, ...whyFailed(failure) }));
   for (const node of outcome === 'deadline' ? electorate.owners : [])
-    if (!replies.has(node) && !failures.some(({ from }) => from === node)) failed.push({ node, reason: 'timeout' });
+    if (!replies.has(node) && !failures.some(({ from }) => from === node))
+      failed.push({ node, code: 'timeout', reason: 'timeout' });
   throw new StoreError(code, 'too few owners have stored the change', {
     outcome: 'not_applied',
     retryable: true,

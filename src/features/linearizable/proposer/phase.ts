@@ -3,6 +3,7 @@ import type { NodeId } from '../../../core/ids.ts';
 import type { ErrorDetails } from '../../../platform/contracts/errors.ts';
 import type { QuorumReport } from '../../../replication/coordinator/api.ts';
 import type { Effect, Failed, Replied } from '../../../replication/coordinator/driver/machine.ts';
+import { type Why, whyFailed } from '../../../replication/coordinator/node-failures.ts';
 import { describeFullDisks } from '../../../replication/coordinator/routing/request-plan.ts';
 import type { KeyAddress } from '../../../replication/replica/messages/key-address.ts';
 import type { ReplyAfterFlush } from '../acceptor/acceptors.ts';
@@ -83,12 +84,12 @@ export class Phase {
 
   record(event: Replied<unknown, unknown> | Failed<unknown>): void {
     this.pending--;
-    if (event.kind === 'failure') this.recordFailure(event.from, event.reason);
+    if (event.kind === 'failure') this.recordFailure(event.from, whyFailed(event));
     else this.timings = [...this.timings, { node: event.from, ms: event.ms }];
   }
 
-  recordFailure(node: NodeId, reason: string): void {
-    this.failures = [...this.failures, { node, reason }];
+  recordFailure(node: NodeId, why: Why): void {
+    this.failures = [...this.failures, { node, ...why }];
   }
 
   report(required = this.voters.electorate.required): QuorumReport {

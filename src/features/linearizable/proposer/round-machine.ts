@@ -7,7 +7,8 @@ import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { Sequence } from '../../../platform/contracts/ports.ts';
 import type { QuorumReport } from '../../../replication/coordinator/api.ts';
 import { type Effect, NO_EFFECTS, type RequestEvent } from '../../../replication/coordinator/driver/machine.ts';
-import { describeFullDisks, NO_SPACE } from '../../../replication/coordinator/routing/request-plan.ts';
+import { NO_SPACE } from '../../../replication/coordinator/node-failures.ts';
+import { describeFullDisks } from '../../../replication/coordinator/routing/request-plan.ts';
 import type { KeyAddress } from '../../../replication/replica/messages/key-address.ts';
 import { type Ballot, isNack, NO_BALLOT, nextBallot } from '../paxos/ballot.ts';
 import { hasExpired } from '../paxos/linearizable-write.ts';
@@ -229,8 +230,8 @@ export class RoundMachine {
     // A single request may be the cause: a full disk still accepts writes that add no data.
     if (proposer.waitingCount > 1 && !tasks.some((_, index) => proposer.hasProposed(index))) return { kind: 'split' };
     const outcomes = tasks.map(({ write }, index) =>
-      write === undefined && error.message === NO_SPACE
-        ? this.noQuorumError(index, `since ${describeFullDisks([{ node: this.self, reason: NO_SPACE }])}`)
+      write === undefined && error.code === 'disk-full'
+        ? this.noQuorumError(index, `since ${describeFullDisks([{ node: this.self, ...NO_SPACE }])}`)
         : withOutcome(error, this.outcomeOfFailure(index)),
     );
     return this.end(outcomes);

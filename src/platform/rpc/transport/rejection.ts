@@ -39,6 +39,10 @@ export class Rejection extends StoreError {
   }
 }
 
+/** The rejection of a node that is neither starting nor overloaded, but lacks what this request needs. */
+export const declined = (message: string, options?: ErrorOptions): Rejection =>
+  new Rejection('not-ready', message, {}, { ...options, subcode: 'declined' });
+
 /** The error of a step that has failed as a whole. It is a rejection if another node may succeed. */
 export function notApplied(error: StoreError): StoreError {
   if (error instanceof Rejection) return error;

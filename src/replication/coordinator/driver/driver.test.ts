@@ -11,7 +11,6 @@ import type { CallDone, CallOutcome } from '../../../platform/rpc/calls.ts';
 import { Rejection } from '../../../platform/rpc/transport/rejection.ts';
 import { FailureDetector, SUSPECT_AFTER_MS } from '../../membership/failure-detection/failure-detector.ts';
 import type { ReadExplanation } from '../explanation.ts';
-import { MALFORMED } from '../routing/request-plan.ts';
 import { SlowLog } from '../slow-log.ts';
 import type { Channel } from './channel.ts';
 import { type DrivenRequest, drive } from './driver.ts';
@@ -129,7 +128,7 @@ describe('the events of a request', () => {
       { kind: 'refused', code: 'not-ready', message: 'timeout', subcode: 'stale-timestamp' },
       { cause: 'stale-timestamp', mayHaveBegun: false },
     ],
-    [reply(), { reason: MALFORMED, mayHaveBegun: true }],
+    [reply(), { reason: 'malformed answer', mayHaveBegun: true }],
   ])('say why a call has failed: %j', (outcome, failure) => {
     run({ start: () => [send(a)] });
     calls[0]?.done(outcome);

@@ -7,7 +7,6 @@ import type { CallOutcome } from '../../../platform/rpc/calls.ts';
 import { mayHaveBegun, Rejection } from '../../../platform/rpc/transport/rejection.ts';
 import type { GetRequest, WriteRequest } from '../api.ts';
 import type { ReadExplanation, WriteExplanation } from '../explanation.ts';
-import { MALFORMED } from '../routing/request-plan.ts';
 import type { SlowLog } from '../slow-log.ts';
 import type { Channel, Channels, LocalChannel, LocalListener } from './channel.ts';
 import type { HedgePermit, Hedges } from './hedges.ts';
@@ -309,7 +308,7 @@ class Driver<Message, Reply, Result, Explained extends Explanation> implements U
 
 const CANCELLED: Failure = { reason: 'cancelled', code: undefined, mayHaveBegun: false, error: undefined };
 const ABANDONED: Failure = { reason: 'suspect', code: undefined, mayHaveBegun: true, error: undefined };
-const UNDECODABLE: Failure = { reason: MALFORMED, code: undefined, mayHaveBegun: true, error: undefined };
+const UNDECODABLE: Failure = { reason: 'malformed answer', code: undefined, mayHaveBegun: true, error: undefined };
 
 const NO_DRIVER = { replied() {}, failed() {}, abort() {} };
 

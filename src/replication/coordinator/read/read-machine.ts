@@ -17,6 +17,7 @@ import {
   type Replied,
   type RequestEvent,
 } from '../driver/machine.ts';
+import { NO_HINT, whyFailed } from '../node-failures.ts';
 import { type Contact, isOwner } from '../routing/request-plan.ts';
 import type { PlannedRead, ReadMessage, ReadReply, ReplicaQuery, WriteBackMessage } from './read-messages.ts';
 import { ReadQuorum } from './read-quorum.ts';
@@ -161,8 +162,8 @@ export class ReadMachine implements Machine<ReadMessage, ReadReply, ReadOutcome>
     invariant(event.message.kind === 'query', 'a read begins with queries');
     const { contact } = event.message;
     const { tally } = this.quorum;
-    if (event.kind === 'failure') return this.quorum.failed(contact, event.reason);
-    return event.reply.kind === 'found' ? tally.acked(contact.node) : tally.failed(contact.node, event.reply.kind);
+    if (event.kind === 'failure') return this.quorum.failed(contact, whyFailed(event));
+    return event.reply.kind === 'found' ? tally.acked(contact.node) : tally.failed(contact.node, NO_HINT);
   }
 
   private onQuorumMet(ms: number): Effects {
@@ -240,7 +241,7 @@ export class ReadMachine implements Machine<ReadMessage, ReadReply, ReadOutcome>
       return spare === undefined ? NO_EFFECTS : [...sendAll([spare], message), this.hedge(message)];
     }
     if (event.kind === 'start' || event.message !== message) return NO_EFFECTS;
-    const outcome = owners.count(event.from, event.kind === 'failure' ? event.reason : undefined);
+    const outcome = owners.count(event.from, event.kind === 'failure' ? whyFailed(event) : undefined);
     if (outcome === 'met') return this.respond(message.update.container);
     return outcome === 'failed' ? this.fail(owners.failure()) : sendAll(owners.needed(), message);
   }

@@ -2,12 +2,13 @@ import type { Member } from '../../../core/cluster/cluster-state.ts';
 import { requiredBy } from '../../../core/quorum/quorum-spec.ts';
 import { type QuorumOutcome, ReplyTally } from '../../../core/quorum/reply-tally.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
-import { type Contact, describeShortfall, isOwner, quorumDetails } from '../routing/request-plan.ts';
+import { NO_HINT, type Why, whySkipped } from '../node-failures.ts';
+import { type Contact, describeShortfall, isOwner, type MemberTally, quorumDetails } from '../routing/request-plan.ts';
 import type { PlannedRead, ReplicaQuery } from './read-messages.ts';
 
 /** Chooses the nodes that a read queries, in the order of its plan, and counts their replies. */
 export class ReadQuorum {
-  readonly tally: ReplyTally<Member>;
+  readonly tally: MemberTally;
   private contacts: readonly Contact[];
   private hasQueriedOwner = false;
 
@@ -17,7 +18,7 @@ export class ReadQuorum {
     this.tally = new ReplyTally(plan.owners, requirements, 'unqueried');
     for (const contact of this.contacts)
       if (!isOwner(contact)) this.tally.addFallback(contact.node, contact.owner, 'unqueried');
-    for (const { owner, status } of plan.skipped) this.tally.failed(owner, status);
+    for (const { owner, status } of plan.skipped) this.tally.failed(owner, whySkipped(status));
   }
 
   /**
@@ -42,10 +43,10 @@ export class ReadQuorum {
   }
 
   /** A node that has failed gets a fallback, if one is left. */
-  failed(contact: Contact, reason: string): QuorumOutcome {
+  failed(contact: Contact, why: Why): QuorumOutcome {
     const fallback = this.read.plan.replacement(this.read.partition, contact, this.tally, 'unqueried');
     if (fallback !== undefined) this.contacts = [...this.contacts, fallback];
-    return this.tally.failed(contact.node, reason);
+    return this.tally.failed(contact.node, why);
   }
 
   /** The owners that are not known to be down. Those that were not queried come first: they have not been slow. */
@@ -66,8 +67,8 @@ export class ReadQuorum {
 
   private error(code: 'quorum-impossible' | 'deadline-exceeded', message: string): StoreError {
     const { failed = [], ...details } = quorumDetails(this.read.view, requiredBy(this.read.requirements), this.tally);
-    // A fallback without a hint does not count for the quorum, but is healthy.
-    const faulty = failed.filter(({ reason }) => reason !== 'no-hint');
+    const healthy = this.tally.report().failed.filter(({ why }) => why === NO_HINT);
+    const faulty = failed.filter(({ node }) => !healthy.some((one) => one.node.id === node));
     return new StoreError(code, message, { ...details, failed: faulty, retryable: true });
   }
 

@@ -5,7 +5,15 @@ import { invariant } from '../../../core/invariant.ts';
 import { type QuorumRequirement, requiredBy } from '../../../core/quorum/quorum-spec.ts';
 import { type QuorumOutcome, ReplyTally } from '../../../core/quorum/reply-tally.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
-import { type Contact, describeFullDisks, isOwner, quorumDetails, requirementsOf } from '../routing/request-plan.ts';
+import { type Why, whySkipped } from '../node-failures.ts';
+import {
+  type Contact,
+  describeFullDisks,
+  isOwner,
+  type MemberTally,
+  quorumDetails,
+  requirementsOf,
+} from '../routing/request-plan.ts';
 import type { PlannedRead } from './read-messages.ts';
 import type { ReadQuorum } from './read-quorum.ts';
 
@@ -20,7 +28,7 @@ import type { ReadQuorum } from './read-quorum.ts';
 export class WriteBack {
   /** How many of the owners that serve reads must have the result. */
   readonly required: number;
-  readonly tally: ReplyTally<Member>;
+  readonly tally: MemberTally;
   private readonly candidates: readonly Member[];
 
   /** `stale`: the owners that have replied without the result. */
@@ -46,7 +54,7 @@ export class WriteBack {
     this.candidates = [...new Set([...quorum.ownersByPreference(), ...plan.owners, ...others])];
     this.tally = new ReplyTally(this.candidates, [...ownSide, ...otherSide], 'unqueried');
     for (const owner of replied) if (!stale.includes(owner)) this.tally.acked(owner);
-    for (const { owner, status } of plan.skipped) this.tally.failed(owner, status);
+    for (const { owner, status } of plan.skipped) this.tally.failed(owner, whySkipped(status));
   }
 
   /** The first recipients: all stale owners, and as many others as are needed. */
@@ -63,7 +71,7 @@ export class WriteBack {
   }
 
   /** `failure` is undefined if the owner has the result durably. */
-  count(id: NodeId, failure: string | undefined): QuorumOutcome {
+  count(id: NodeId, failure: Why | undefined): QuorumOutcome {
     const owner = this.candidates.find((candidate) => candidate.id === id);
     invariant(owner !== undefined, 'only owners are sent the result');
     return failure === undefined ? this.tally.acked(owner) : this.tally.failed(owner, failure);

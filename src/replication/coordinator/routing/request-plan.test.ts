@@ -8,7 +8,7 @@ import { ReplyTally } from '../../../core/quorum/reply-tally.ts';
 import { type Condition, FailureDetector } from '../../membership/failure-detection/failure-detector.ts';
 import { MembershipView } from '../../membership/membership-view.ts';
 import type { ForwardedWrite } from '../../replica/writes/client-write.ts';
-import { type Contact, RequestPlans } from './request-plan.ts';
+import { type Contact, type MemberTally, RequestPlans } from './request-plan.ts';
 
 /** Five nodes, each in its own zone. The key's owners are n1, n2 and n3; the plans are those of n2. */
 const numbers = [1, 2, 3, 4, 5].map(memberNumber);
@@ -156,7 +156,7 @@ describe('the plan of a request', () => {
 
   it('replaces each node that is lost meanwhile by the next fallback, until none is left', () => {
     const { owners, contacts } = plan();
-    const tally = new ReplyTally(owners, [{ of: owners, total: 2, owners: 0 }], 'unqueried');
+    const tally: MemberTally = new ReplyTally(owners, [{ of: owners, total: 2, owners: 0 }], 'unqueried');
     const replaced = [];
     for (let next = contacts[1]; next !== undefined; next = plan().replacement(slot, next, tally)) replaced.push(next);
     expect(named(replaced)).toBe('n3, n4 for n3, n5 for n3');

@@ -18,11 +18,11 @@ import type { FailureDetector, PeerState } from '../../membership/failure-detect
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { ServingState } from '../../membership/serving-state.ts';
 import type { ForwardedWrite } from '../../replica/writes/client-write.ts';
+import type { Why } from '../node-failures.ts';
 import type { NodeDistances } from './node-distances.ts';
 
-/** Failure reasons, as clients see them. */
-export const NO_SPACE = 'no space left on the disk';
-export const MALFORMED = 'malformed answer';
+/** Counts the replies of members, and keeps what clients are told of those that have failed. */
+export type MemberTally = ReplyTally<Member, Why>;
 
 type PlannedWrite = Pick<ForwardedWrite, 'change'>;
 
@@ -34,8 +34,6 @@ export interface Contact {
   /** The owner's state; `full`: it has no space for the write. Unless it is `up`, it gets a fallback from the start. */
   readonly status: PeerState | 'full';
 }
-
-export const failureReason = (status: Contact['status']): string => (status === 'full' ? NO_SPACE : status);
 
 export const isOwner = ({ node, owner }: Contact): boolean => node === owner;
 
@@ -203,7 +201,7 @@ export class RequestPlan {
   replacement(
     partition: Partition,
     lost: Contact,
-    tally: ReplyTally<Member>,
+    tally: MemberTally,
     state: 'unqueried' | 'queried' = 'queried',
   ): Contact | undefined {
     if (!this.isSloppy || (isOwner(lost) && lost.status !== 'up')) return undefined;
@@ -334,7 +332,7 @@ function without(contacts: readonly Contact[], others: readonly Contact[]): read
  * replies in all, but from the wrong zones, from fallbacks, or from one side of a change of owners.
  */
 export function describeShortfall(
-  tally: ReplyTally<Member>,
+  tally: MemberTally,
   required: number,
   what: 'responses' | 'acknowledgements',
 ): string {
@@ -350,12 +348,12 @@ export function describeShortfall(
   return `${acked.length} ${what}, but ${from}`;
 }
 
-export function quorumDetails(view: MembershipView, required: number, tally: ReplyTally<Member>): ErrorDetails {
+export function quorumDetails(view: MembershipView, required: number, tally: MemberTally): ErrorDetails {
   const { acked, failed, pending } = tally.report();
   return {
     required,
     acked: acked.map(({ id }) => id),
-    failed: failed.map(({ node, reason }) => ({ node: node.id, reason })),
+    failed: failed.map(({ node, why }) => ({ node: node.id, ...why })),
     pending: pending.map(({ id }) => id),
     epoch: view.epoch,
   };
@@ -363,7 +361,7 @@ export function quorumDetails(view: MembershipView, required: number, tally: Rep
 
 /** Names the nodes that have failed for lack of disk space. Undefined if none has. */
 export function describeFullDisks(failed: NonNullable<ErrorDetails['failed']>): string | undefined {
-  const full = failed.filter(({ reason }) => reason === NO_SPACE).map(({ node }) => node);
+  const full = failed.filter(({ code }) => code === 'disk-full').map(({ node }) => node);
   if (full.length === 0) return undefined;
   return full.length === 1 ? `the disk of ${full[0]} is full` : `the disks of ${formatList(full)} are full`;
 }

@@ -16,7 +16,7 @@ import { lwwUntil } from '../../../core/cluster/bucket-properties.ts';
 import type { NodeId } from '../../../core/ids.ts';
 import { LWW_FOREVER } from '../../../core/versions/kind.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
-import { Rejection } from '../../../platform/rpc/transport/rejection.ts';
+import { declined, Rejection } from '../../../platform/rpc/transport/rejection.ts';
 import { SUSPECT_AFTER_MS } from '../../membership/failure-detection/failure-detector.ts';
 import { FETCH_DELTAS, readDeltasReply, writeDeltasRequest } from '../../replica/messages/fetch-deltas.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
@@ -84,7 +84,7 @@ async function refreshAndStore(
 /** After a pause of the process, a write may get here before its timer has run (rule no-late-writes). Errors: Rejection. */
 export function checkInTime({ calls }: Pick<StoreDeps, 'calls'>, leftMs: number): void {
   if (leftMs < 1) throw new Rejection('not-ready', 'the write timed out before it began');
-  if (calls.isStopped) throw new Rejection('not-ready', 'this node is stopping');
+  if (calls.isStopped) throw declined('this node is stopping');
 }
 
 /** A delete has sums if it removes counters. Its owner must know of their duplicates (`fold-duplicates.ts`). */
@@ -203,7 +203,7 @@ async function fetchDeltas(
 function rejectWrite(cause: unknown): never {
   if (!(cause instanceof StoreError)) throw cause;
   const detail = `this node may have missed writes, and cannot read them: ${cause.message}`;
-  throw new Rejection('not-ready', detail, {}, { cause });
+  throw declined(detail, { cause });
 }
 
 /** The value of a forwarded put is a view into its message, which is valid during the call only. */

@@ -5,13 +5,20 @@ import type { Member } from '../../../core/cluster/cluster-state.ts';
 import type { NodeId } from '../../../core/ids.ts';
 import { invariant } from '../../../core/invariant.ts';
 import { requiredBy } from '../../../core/quorum/quorum-spec.ts';
-import type { ReplyTally } from '../../../core/quorum/reply-tally.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { LocalWrite } from '../../replica/replicas.ts';
 import type { ReplicateRequest } from '../../replica/writes/replicated-write.ts';
 import type { QuorumReport } from '../api.ts';
 import { type Machine, NO_EFFECTS } from '../driver/machine.ts';
-import { type Contact, describeShortfall, isOwner, quorumDetails, type RequestPlan } from '../routing/request-plan.ts';
+import { type Why, whyFailed } from '../node-failures.ts';
+import {
+  type Contact,
+  describeShortfall,
+  isOwner,
+  type MemberTally,
+  quorumDetails,
+  type RequestPlan,
+} from '../routing/request-plan.ts';
 import type {
   AppliedWrite,
   StoredHere,
@@ -37,7 +44,7 @@ export class ReplicationMachine implements Machine<WriteMessage, WriteReply, App
   private state: 'collecting' | 'responded' = 'collecting';
   private readonly written: LocalWrite;
   private readonly plan: RequestPlan;
-  private readonly tally: ReplyTally<Member>;
+  private readonly tally: MemberTally;
   private readonly local: Contact;
   /** The nodes that get the write: those of the plan, and fallbacks for any that have failed since. */
   private contacts: readonly Contact[];
@@ -73,7 +80,7 @@ export class ReplicationMachine implements Machine<WriteMessage, WriteReply, App
     if (kind !== 'replicate' && kind !== 'hint' && kind !== 'flush') return NO_EFFECTS;
     const contact = this.contactOf(event.from);
     if (event.kind === 'reply' && event.reply.kind === 'behind') return [this.catchUp(contact, event.reply.deltas)];
-    const effects = event.kind === 'reply' ? this.onAck(contact, event.ms) : this.onFailure(contact, event.reason);
+    const effects = event.kind === 'reply' ? this.onAck(contact, event.ms) : this.onFailure(contact, whyFailed(event));
     return kind !== 'flush' && --this.inFlight === 0 ? this.withHints(effects) : effects;
   }
 
@@ -130,10 +137,10 @@ export class ReplicationMachine implements Machine<WriteMessage, WriteReply, App
     return [{ kind: 'send', to: this.local.node.id, message }];
   }
 
-  private onFailure(contact: Contact, reason: string): WriteEffects {
+  private onFailure(contact: Contact, why: Why): WriteEffects {
     if (this.state === 'responded') return NO_EFFECTS;
     const fallback = this.plan.replacement(this.task.write.partition, contact, this.tally);
-    if (this.tally.failed(contact.node, reason) === 'failed') return this.fail('before too many nodes were lost');
+    if (this.tally.failed(contact.node, why) === 'failed') return this.fail('before too many nodes were lost');
     if (fallback === undefined) return NO_EFFECTS;
     this.contacts = [...this.contacts, fallback];
     this.inFlight++;

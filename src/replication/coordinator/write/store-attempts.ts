@@ -1,9 +1,10 @@
 import type { Member } from '../../../core/cluster/cluster-state.ts';
 import type { NodeId } from '../../../core/ids.ts';
 import { type ErrorDetails, StoreError } from '../../../platform/contracts/errors.ts';
-import { isRejection, Rejection } from '../../../platform/rpc/transport/rejection.ts';
+import { declined, isRejection, Rejection } from '../../../platform/rpc/transport/rejection.ts';
 import type { Failure } from '../driver/machine.ts';
-import { failureReason, isOwner, type RequestPlan } from '../routing/request-plan.ts';
+import { NO_SPACE, whyFailed, whySkipped } from '../node-failures.ts';
+import { isOwner, type RequestPlan } from '../routing/request-plan.ts';
 
 interface Attempt {
   readonly node: NodeId;
@@ -76,8 +77,9 @@ export class StoreAttempts {
    */
   errorForForwarder(self: NodeId, error: StoreError): StoreError {
     if (this.decision !== undefined || error.details.outcome !== 'not_applied') return error;
-    const { code = 'not-ready', reason = error.message } = this.find(self)?.failure ?? {};
-    return new Rejection(isRejection(code) ? code : 'not-ready', reason);
+    const { code, cause, reason = error.message } = this.find(self)?.failure ?? {};
+    if (code === undefined || !isRejection(code)) return declined(reason);
+    return new Rejection(code, reason, {}, cause === 'declined' ? { subcode: cause } : {});
   }
 
   /** Reports a full disk, overload or clock skew if a node gave that reason: a retry may succeed soon. */
@@ -85,24 +87,19 @@ export class StoreAttempts {
     const untried = [...skipped, ...contacts].filter((one) => isOwner(one) && this.find(one.node.id) === undefined);
     const failed = [
       ...this.failures(),
-      ...untried.map(({ node, status }) => ({
-        node: node.id,
-        reason: status === 'up' || status === 'stalled' ? 'not ready' : failureReason(status),
-      })),
+      ...untried.map(({ node, status }) => ({ node: node.id, ...whySkipped(status) })),
     ];
     const temporary = this.attempts.find(({ failure }) =>
       TEMPORARY_CODES.some((code) => code === failure?.code),
     )?.failure;
-    const full = untried.some(({ status }) => status === 'full') ? FULL : undefined;
+    const full = untried.some(({ status }) => status === 'full') ? NO_SPACE : undefined;
     const { code = 'quorum-impossible', reason = 'no node can coordinate the write' } = temporary ?? full ?? {};
     const all = { ...details, failed, pending: [], outcome: 'not_applied' } as const;
     return new StoreError(code, `${reason}; nothing was stored`, all);
   }
 
   private failures(): NonNullable<ErrorDetails['failed']> {
-    return this.attempts.flatMap(({ node, failure }) =>
-      failure === undefined ? [] : { node, reason: failure.reason },
-    );
+    return this.attempts.flatMap(({ node, failure }) => (failure === undefined ? [] : { node, ...whyFailed(failure) }));
   }
 
   private find(node: NodeId): Attempt | undefined {
@@ -112,4 +109,3 @@ export class StoreAttempts {
 }
 
 const TEMPORARY_CODES = ['overloaded', 'disk-full', 'clock-skew'] as const;
-const FULL = { code: 'disk-full', reason: failureReason('full') } as const;

@@ -5,7 +5,6 @@ import type { Actor } from '../../../core/causality/dot.ts';
 import { hasDot } from '../../../core/causality/dot-set.ts';
 import { timestampMs } from '../../../core/causality/timestamp.ts';
 import { lwwUntil } from '../../../core/cluster/bucket-properties.ts';
-import type { Member } from '../../../core/cluster/cluster-state.ts';
 import { TOKEN_LATEST_RECEIPTS } from '../../../core/contexts/context-token.ts';
 import { invariant } from '../../../core/invariant.ts';
 import { DELETE } from '../../../core/key-change.ts';
@@ -14,7 +13,7 @@ import { ReplyTally } from '../../../core/quorum/reply-tally.ts';
 import { lastTimestamp } from '../../../core/reduction/reduction.ts';
 import { LWW_FOREVER } from '../../../core/versions/kind.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
-import { notApplied, Rejection } from '../../../platform/rpc/transport/rejection.ts';
+import { declined, notApplied, Rejection } from '../../../platform/rpc/transport/rejection.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { checkNotDeleted } from '../../replica/deleted-buckets.ts';
 import type { Fallback } from '../../replica/hints/fallback.ts';
@@ -23,11 +22,11 @@ import { checkBackpressure, checkEventualAllowed } from '../../replica/precondit
 import type { LocalWrite } from '../../replica/replicas.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
 import type { CoordinatorDeps } from '../coordinator-deps.ts';
+import { NO_SPACE, whySkipped } from '../node-failures.ts';
 import {
   type Contact,
-  failureReason,
   isOwner,
-  NO_SPACE,
+  type MemberTally,
   quorumDetails,
   type RequestPlan,
   requirementsOf,
@@ -85,7 +84,7 @@ function store(deps: StoreDeps, message: StoreMessage, local: Contact): LocalWri
   if (mode === 'repeat' || isStale(deps, message)) {
     const repeated = (isOwner(local) ? replicas : fallback).repeat(write);
     if (repeated !== undefined) return repeated;
-    if (mode === 'repeat') throw new Rejection('not-ready', 'this node lacks the first attempt');
+    if (mode === 'repeat') throw declined('this node lacks the first attempt');
     throw new Rejection('not-ready', 'the write came too late', {}, { subcode: 'stale-timestamp' });
   }
   const actor = requireActor(deps, message, local);
@@ -141,20 +140,20 @@ function planWrite(deps: CoordinatorDeps, view: MembershipView, write: WriteToSt
   });
   if (addsNothing) return plans.plan(view, write.partition, write.sloppy, { change: DELETE });
   if (store.hasSpaceFor(1)) return plan;
-  throw new Rejection('disk-full', NO_SPACE);
+  throw new Rejection('disk-full', NO_SPACE.reason);
 }
 
 /** Errors: quorum-impossible, disk-full, if the write's quorum is known to be out of reach. */
-function tallyOf(plan: RequestPlan, { view, write, zone }: StoreMessage): ReplyTally<Member> {
+function tallyOf(plan: RequestPlan, { view, write, zone }: StoreMessage): MemberTally {
   const quorum = { total: write.w, owners: write.pw };
   const requirements = plan.requirementsOf(quorum, zone);
   const others = view.transitionOwnersOf(write.partition);
   const all = others.length === 0 ? requirements : [...requirements, ...requirementsOf(quorum, others, zone)];
-  const tally = new ReplyTally(plan.owners, all, 'queried', view.servingOwnersOf(write.partition).length);
+  const tally: MemberTally = new ReplyTally(plan.owners, all, 'queried', view.servingOwnersOf(write.partition).length);
   for (const contact of plan.contacts) if (!isOwner(contact)) tally.addFallback(contact.node, contact.owner);
-  for (const { owner, status } of plan.skipped) tally.failed(owner, failureReason(status));
+  for (const { owner, status } of plan.skipped) tally.failed(owner, whySkipped(status));
   // A suspected owner is sent the write too, but counts as lost. A stalled one counts if it responds.
-  for (const { owner, status } of plan.contacts) if (status === 'suspect') tally.failed(owner, status);
+  for (const { owner, status } of plan.contacts) if (status === 'suspect') tally.failed(owner, whySkipped(status));
   if (tally.outcome !== 'failed') return tally;
   const reported = quorumDetails(view, requiredBy(requirements), tally);
   const details = { ...reported, pending: [], outcome: 'not_applied', retryable: true } as const;

@@ -2,6 +2,7 @@ import type { DotSet } from '../../../core/causality/dot-set.ts';
 import { invariant } from '../../../core/invariant.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import { type Effect, type Machine, NO_EFFECTS } from '../driver/machine.ts';
+import { whyFailed } from '../node-failures.ts';
 import type { RequestPlan } from '../routing/request-plan.ts';
 import { SummaryRead, type SummaryTask } from './summary-read.ts';
 import type { WriteEvent, WriteMessage, WriteReply } from './write-messages.ts';
@@ -29,7 +30,7 @@ export class SummaryMachine implements Machine<WriteMessage, WriteReply, DotSet 
         error: new StoreError('deadline-exceeded', 'too few owners have responded in time'),
       });
     if (event.kind === 'timer') read.hedge(this.plan());
-    else if (event.kind === 'failure') read.failed(event.from, event.reason, this.plan());
+    else if (event.kind === 'failure') read.failed(event.from, whyFailed(event), this.plan());
     else if (event.kind === 'reply') {
       invariant(event.reply.kind === 'summary', 'only summaries are requested');
       read.replied(event.from, event.reply.summary);

@@ -5,6 +5,7 @@ import { invariant } from '../../../core/invariant.ts';
 import { type Quorum, type QuorumLevel, type QuorumRequirement, requiredBy } from '../../../core/quorum/quorum-spec.ts';
 import type { ErrorDetails } from '../../../platform/contracts/errors.ts';
 import { type Effect, NO_EFFECTS } from '../driver/machine.ts';
+import { type Why, whySkipped } from '../node-failures.ts';
 import { type Contact, isOwner, type RequestPlan } from '../routing/request-plan.ts';
 import { asSeenBy, purposeOf } from './read-before-write.ts';
 import type { SummaryMessage, WriteMessage, WriteTask } from './write-messages.ts';
@@ -27,7 +28,7 @@ type SummaryOutcome = 'pending' | 'majority' | 'minority' | 'failed';
 interface Queried {
   readonly contact: Contact;
   state: 'pending' | 'complete' | 'partial' | 'failed';
-  reason: string;
+  why: Why | undefined;
 }
 
 /** Chooses the nodes whose summaries a write reads, and decides when it has enough. */
@@ -101,7 +102,7 @@ export class SummaryRead {
     for (const contact of this.plan.contacts) {
       const counts = !wantsMajority || (majorityOnly ? of.includes(contact.node) : asksFallbacks || isOwner(contact));
       if (!counts || this.isLost(contact) || this.find(contact.node.id) !== undefined) continue;
-      this.queried.push({ contact, state: 'pending', reason: '' });
+      this.queried.push({ contact, state: 'pending', why: undefined });
       sends.push({ kind: 'send', to: contact.node.id, message: this.messageTo(contact) } as const);
       if (--missing === 0) break;
     }
@@ -127,12 +128,13 @@ export class SummaryRead {
     // A retry would replace later values if the read missed its first attempt. A ranked put then replaces nothing.
     const isRetryDestructive = policy.mayBeRetry && !policy.isRanked;
     if (!summary.isPartial) this.settle(node, 'complete');
-    else this.settle(node, isRetryDestructive ? 'failed' : 'partial', 'has lost data');
+    else if (isRetryDestructive) this.settle(node, 'failed', { code: 'declined', reason: 'has lost data' });
+    else this.settle(node, 'partial');
   }
 
-  failed(node: NodeId, reason: string, plan: RequestPlan): void {
+  failed(node: NodeId, why: Why, plan: RequestPlan): void {
     this.plan = plan;
-    this.settle(node, 'failed', reason);
+    this.settle(node, 'failed', why);
   }
 
   outcome(): SummaryOutcome {
@@ -161,14 +163,13 @@ export class SummaryRead {
   }
 
   shortfall(): Pick<ErrorDetails, 'failed' | 'pending'> {
-    const failed = this.queried.filter(({ state }) => state === 'failed');
     const lost = [...this.plan.skipped, ...this.plan.contacts].filter(
       (contact) => this.isLost(contact) && (this.find(contact.node.id)?.state ?? 'pending') === 'pending',
     );
     return {
       failed: [
-        ...lost.map(({ node, status }) => ({ node: node.id, reason: status })),
-        ...failed.map(({ contact, reason }) => ({ node: contact.node.id, reason })),
+        ...lost.map(({ node, status }) => ({ node: node.id, ...whySkipped(status) })),
+        ...this.queried.flatMap(({ contact, why }) => (why === undefined ? [] : { node: contact.node.id, ...why })),
       ],
       pending: this.awaited().flatMap(({ node }) => (this.find(node.id) === undefined ? [] : node.id)),
     };
@@ -242,11 +243,11 @@ export class SummaryRead {
     return count;
   }
 
-  private settle(node: NodeId, state: Queried['state'], reason = ''): void {
+  private settle(node: NodeId, state: Queried['state'], why?: Why): void {
     const queried = this.find(node);
     if (queried === undefined) return;
     queried.state = state;
-    queried.reason = reason;
+    queried.why = why;
   }
 
   private find(node: NodeId): Queried | undefined {

@@ -12,6 +12,7 @@ import type { HybridClock } from '../../replica/hybrid-clock.ts';
 import type { KeySummaries } from '../../replica/messages/key-summaries.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
 import { type Failed, type Failure, type Machine, NO_EFFECTS, type Replied } from '../driver/machine.ts';
+import { whyFailed } from '../node-failures.ts';
 import { type RequestPlan, type RequestPlans, requirementsOf } from '../routing/request-plan.ts';
 import { isAheadOfRetries, mayLackReceipts, withFields, withReceiptMissing, withSummary } from './read-before-write.ts';
 import { ReplicationMachine } from './replication-machine.ts';
@@ -49,6 +50,7 @@ const ENDED: State = { name: 'ended' };
 const TOO_FEW_OWNERS: Failure = {
   reason: 'too few owners are reachable',
   code: 'not-ready',
+  cause: 'declined',
   mayHaveBegun: false,
   error: undefined,
 };
@@ -148,7 +150,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     const { state, attempts } = this;
     if (failure.message.kind !== 'store') {
       const read = this.readOf(failure.message);
-      read?.failed(failure.from, failure.reason, this.readPlan);
+      read?.failed(failure.from, whyFailed(failure), this.readPlan);
       return read === undefined ? NO_EFFECTS : this.continueRead(read);
     }
     attempts.failed(failure.from, failure);

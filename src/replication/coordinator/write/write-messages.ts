@@ -5,12 +5,10 @@ import type { Dot } from '../../../core/causality/dot.ts';
 import type { DotSet } from '../../../core/causality/dot-set.ts';
 import type { HintedWrites } from '../../../core/causality/hinted-writes.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
-import type { Member } from '../../../core/cluster/cluster-state.ts';
 import type { KeySummary } from '../../../core/contexts/key-summary.ts';
 import type { SumState } from '../../../core/crdt/sum-states.ts';
 import type { MemberNumber, ObjectKey } from '../../../core/ids.ts';
 import type { QuorumLevel } from '../../../core/quorum/quorum-spec.ts';
-import type { ReplyTally } from '../../../core/quorum/reply-tally.ts';
 import type { Durability, Sequence } from '../../../platform/contracts/ports.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { KeyAddress } from '../../replica/messages/key-address.ts';
@@ -21,7 +19,7 @@ import type { HintRequest, ReplicateRequest } from '../../replica/writes/replica
 import type { QuorumReport } from '../api.ts';
 import type { Channels } from '../driver/channel.ts';
 import type { Effect, RequestEvent } from '../driver/machine.ts';
-import type { RequestPlan } from '../routing/request-plan.ts';
+import type { MemberTally, RequestPlan } from '../routing/request-plan.ts';
 import type { WritePolicy } from './write-policy.ts';
 
 export interface WriteTask extends Pick<StoreMessage, 'write' | 'view' | 'zone' | 'isBatched'> {
@@ -104,7 +102,7 @@ export interface StoredHere {
   readonly written: LocalWrite;
   readonly plan: RequestPlan;
   /** Counts the owners that are known to be lost already. */
-  readonly tally: ReplyTally<Member>;
+  readonly tally: MemberTally;
 }
 
 export interface AppliedWrite {

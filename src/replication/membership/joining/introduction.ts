@@ -233,6 +233,6 @@ export function foundingSettings({ cluster, partitions, replication, nodes, join
     partitions,
     replication.n,
     nodes.map(({ id }) => id),
-    ...(replication.sloppy ? [] : ['strict']),
+    ...(replication.sloppy ? ['sloppy'] : []),
   ]);
 }

@@ -14,8 +14,9 @@ import { contextOfWrite } from '../../../core/contexts/write-context.ts';
 import type { MemberNumber, ObjectKey, Partition } from '../../../core/ids.ts';
 import { arePermanent, dueMsOf } from '../../../core/reduction/reduction.ts';
 import { statsOf } from '../../../core/versions/sibling-stats.ts';
-import { StoreError, tryStore } from '../../../platform/contracts/errors.ts';
+import { type StoreError, tryStore } from '../../../platform/contracts/errors.ts';
 import type { MetaChange, Sequence, Store } from '../../../platform/contracts/ports.ts';
+import { Rejection } from '../../../platform/rpc/transport/rejection.ts';
 import type { KeyAddress } from '../messages/key-address.ts';
 import { type LocalWrite, type Replicas, repeatedWrite } from '../replicas.ts';
 import type { MayContinue, WriteToStore } from '../writes/client-write.ts';
@@ -193,8 +194,8 @@ export class Fallback {
 }
 
 function noSpace(): StoreError {
-  const details = { outcome: 'not_applied', retryable: true, retryAfterS: 1 } as const;
-  return new StoreError('overloaded', 'no room for more hints for unreachable nodes', details);
+  const details = { retryable: true, retryAfterS: 1 };
+  return new Rejection('overloaded', 'no room for more hints for unreachable nodes', details, { subcode: 'declined' });
 }
 
 /** Omits the siblings that are due when one of the others is. Dots cannot tell: a touch keeps the value's dot. */

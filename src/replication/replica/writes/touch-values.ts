@@ -8,7 +8,7 @@ import { NO_STATES } from '../../../core/crdt/sum-states.ts';
 import { invariant } from '../../../core/invariant.ts';
 import { decodeVersion, encodeVersion } from '../../../core/versions/version.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
-import { Rejection } from '../../../platform/rpc/transport/rejection.ts';
+import { declined } from '../../../platform/rpc/transport/rejection.ts';
 import type { ClientWrite, NewWrite } from './client-write.ts';
 
 /** A key at the owner that coordinates a touch. */
@@ -33,7 +33,7 @@ export function touchValues(write: ClientWrite, dot: Dot, key: TouchedKey): NewW
   const isRead = (sibling: Sibling): boolean => hasDot(read, sibling.dot);
   const lacksValue = [...dotsIn(read)].some((one) => !hasSeen(container, causalClock, one));
   if (lacksValue || container.siblings.some((one) => isRead(one) && !visible.includes(one)))
-    throw new Rejection('not-ready', 'this node lacks the value that was read');
+    throw declined('this node lacks the value that was read');
   if (visible.length === 0) throw new StoreError('not-found', 'the key does not exist');
   const expiresMs = ttlMs === undefined ? undefined : expiryTimeMs(timestamp, nowMs, ttlMs);
   const siblings = container.siblings.map((one) => (isRead(one) ? touched(one, { timestamp, dot }, expiresMs) : one));

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { OPERATIONS_MAX } from '../../../core/patches/patch.ts';
 import { CRDT_TYPES, type CrdtType } from '../../../core/versions/version.ts';
 import { CONTENT_TYPES } from '../../../features/collections/types/json-form.ts';
-import { ERROR_CODES } from '../../../platform/contracts/errors.ts';
+import { ERROR_CODES, FAILURE_CODES } from '../../../platform/contracts/errors.ts';
 import { BATCH_ITEMS_MAX } from '../http-limits.ts';
 import { EXPLANATION, LIST_EXPLANATION } from './explanation-schemas.ts';
 import { QUORUM_LEVEL } from './view-schemas.ts';
@@ -59,8 +59,10 @@ export const PROBLEM = z
     operation: z.int().optional().describe('The index of the operation that has made a patch fail.'),
     required: z.int().optional().describe('The number of replicas that the quorum needed.'),
     acked: texts.optional(),
-    failed: z.array(z.object({ node: text, reason: text })).optional(),
+    failed: z.array(z.object({ node: text, code: z.enum(FAILURE_CODES), reason: text })).optional(),
     pending: texts.optional(),
+    owners: texts.optional().describe('After a missed quorum: the owners of the key.'),
+    linearizable: z.boolean().optional().describe('After a missed quorum: whether the bucket is linearizable.'),
     outcome: outcome.optional(),
     retryable: z.boolean().describe('Whether the cause may be temporary. For a write, see also `outcome`.'),
     epoch: z.int().optional(),

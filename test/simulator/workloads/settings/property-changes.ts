@@ -174,7 +174,10 @@ export class PropertyChanges extends BucketWorkload<PropertyOperation> {
   private mayBeSloppy(since: number): boolean {
     const { simulation } = this;
     const latest = Math.max(since, simulation.clusterState?.epoch ?? 0);
-    for (let at = since; at <= latest; at++) if (simulation.stateAt(epoch(at))?.settings.sloppy !== false) return true;
+    for (let at = since; at <= latest; at++) {
+      const state = simulation.stateAt(epoch(at));
+      if (state === undefined || state.settings.sloppy === true) return true;
+    }
     return false;
   }
 
