@@ -133,15 +133,12 @@ function foundInHints(container: Container, hinted: DotSet): Found {
 function writeBackChannel(repairs: ReadRepairs): Channel<WriteBackMessage, ReadReply> {
   return {
     hedge: new HedgeDelay(WRITES),
-    local: ({ update }, timeoutMs, listener) =>
-      repairs.writeBackLocally(update, timeoutMs, (failure) =>
-        failure === undefined ? listener.done(ACK) : listener.failed(localFailure(failure)),
-      ),
+    local: ({ update }, _, listener) =>
+      repairs.writeBackLocally(update, (error) => (error === undefined ? listener.done(ACK) : listener.failed(error))),
     encode: (out, { update }) => writeReplicateRequest(out, update),
     call: (to, body, timeoutMs, done) => repairs.writeBackTo(to, body, timeoutMs, done),
     decode: () => ACK,
   };
 }
 
-/** The code does not matter: of a node's failure, a read reports only the reason. */
 const localFailure = (reason: string): StoreError => new StoreError('storage-failed', reason);

@@ -6,8 +6,9 @@
  */
 
 import type { NodeId } from '../../../core/ids.ts';
+import type { StoreError } from '../../../platform/contracts/errors.ts';
 import type { CallDone } from '../../../platform/rpc/calls.ts';
-import { REPLICATE, type ReplicateCallback, type ReplicateDeps, sendRepair } from '../../replica/messages/replicate.ts';
+import { REPLICATE, type ReplicateDeps, replicateLocally, sendRepair } from '../../replica/messages/replicate.ts';
 import type { ReplicateRequest } from '../../replica/writes/replicated-write.ts';
 import type { RepairDeps } from '../repair-deps.ts';
 
@@ -51,9 +52,9 @@ export class ReadRepairs {
   }
 
   /** Repairs this node before the response (rule monotonic-reads). `done` may be called synchronously. */
-  writeBackLocally(update: ReplicateRequest, timeoutMs: number, done: ReplicateCallback): void {
+  writeBackLocally(update: ReplicateRequest, done: (error: StoreError | undefined) => void): void {
     this.counts.writtenBack++;
-    sendRepair(this.deps, this.deps.self, update, timeoutMs, done);
+    replicateLocally(this.deps, update, done);
   }
 
   /** Repairs another owner before the response (rule monotonic-reads). `update` is an encoded `ReplicateRequest`. */

@@ -4,12 +4,13 @@ import { type Dot, readDot, writeDot } from '../../../core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, readDotSet, subtract, union, writeDotSet } from '../../../core/causality/dot-set.ts';
 import { MissingVersions } from '../../../core/causality/partial-container.ts';
 import type { NodeId } from '../../../core/ids.ts';
-import { messageOf } from '../../../platform/contracts/errors.ts';
+import { messageOf, StoreError } from '../../../platform/contracts/errors.ts';
 import type { Store } from '../../../platform/contracts/ports.ts';
 import type { Calls } from '../../../platform/rpc/calls.ts';
 import type { RequestHandler } from '../../../platform/rpc/incoming.ts';
 import { defineMethod } from '../../../platform/rpc/method.ts';
-import { rethrowIfBug } from '../partition/record-errors.ts';
+import { declined } from '../../../platform/rpc/transport/rejection.ts';
+import { storeErrorOf } from '../partition/record-errors.ts';
 import type { Admit } from '../preconditions.ts';
 import type { Replicas } from '../replicas.ts';
 import type { ReplicateRequest } from '../writes/replicated-write.ts';
@@ -90,7 +91,7 @@ export interface ReplicateDeps {
 }
 
 /** `failure`: why the owner has not stored the write durably, as text; undefined if it has. */
-export type ReplicateCallback = (failure: string | undefined) => void;
+type ReplicateCallback = (failure: string | undefined) => void;
 
 const message = new ByteWriter();
 
@@ -105,7 +106,7 @@ export function sendRepair(
   timeoutMs: number,
   done: ReplicateCallback,
 ): void {
-  if (owner === self) return replicateLocally(calls, ingest, write, done);
+  if (owner === self) return replicateLocally({ calls, ingest }, write, (error) => done(error?.message));
   writeReplicateRequest(message.reset(), write);
   calls.call(owner, REPLICATE, message.view(), timeoutMs, (outcome) => {
     if (outcome.kind === 'reply') done(undefined);
@@ -113,18 +114,22 @@ export function sendRepair(
   });
 }
 
-function replicateLocally(calls: Calls, ingest: IngestWrite, write: ReplicateRequest, done: ReplicateCallback): void {
-  if (calls.isStopped) return done('this node is stopping');
+/** `done` gets no error once this node has the write durably. */
+export function replicateLocally(
+  { calls, ingest }: Pick<ReplicateDeps, 'calls' | 'ingest'>,
+  write: ReplicateRequest,
+  done: (error: StoreError | undefined) => void,
+): void {
+  if (calls.isStopped) return done(declined('this node is stopping'));
   try {
     const flush = ingest(write);
     if (flush === undefined) return done(undefined);
     flush.then(
       () => done(undefined),
-      (error: unknown) => done(messageOf(error)),
+      (error: unknown) => done(new StoreError('storage-failed', messageOf(error))),
     );
   } catch (error) {
-    rethrowIfBug(error);
-    done(error.message);
+    done(storeErrorOf(error));
   }
 }
 
