@@ -120,7 +120,7 @@ function KeyList({ bucket, chosen, changes }: KeyListProps): VNode {
       <Missing error={error} />
       {page !== undefined && (
         <>
-          {page.keys.length === 0 && <p class="soft">No keys.</p>}
+          {page.keys.length === 0 && page.complete && <p class="soft">No keys.</p>}
           <ul class="links mono" ref={stops}>
             {page.keys.map((key) => (
               <li key={key}>
@@ -130,7 +130,7 @@ function KeyList({ bucket, chosen, changes }: KeyListProps): VNode {
               </li>
             ))}
           </ul>
-          {!page.complete && <p class="trouble">Keys may be missing: the owners of some partitions did not answer.</p>}
+          {!page.complete && <p class="trouble">Keys may be missing or outdated: too few owners answered.</p>}
           {page.complete && page.degraded && (
             <p class="trouble">Recent writes may be missing: too few owners answered.</p>
           )}
