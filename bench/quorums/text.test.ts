@@ -55,7 +55,7 @@ it('shows no percentile without enough requests', () => {
 it.each([
   [2, 2, ['r=2 w=2', 'r=1 w=2', 'r=1 w=1']],
   [5, 5, ['r=3 w=3', 'r=1 w=5', 'r=1 w=3', 'r=1 w=1']],
-  [3, 5, ['r=2 w=2 sloppy=false', 'r=1 w=3 sloppy=false', 'r=1 w=2', 'r=1 w=1']],
+  [3, 5, ['r=2 w=2', 'r=1 w=3', 'r=1 w=2', 'r=1 w=1']],
 ])('recommends each setting once for n=%i on %i nodes', (n, nodes, settings) => {
   expect(adviceTable({ ...aQuorumsReport(), n, nodes }).rows.map(([, setting]) => setting)).toEqual([
     'choose',
@@ -72,8 +72,8 @@ it('ends with the recommendations, each with the latencies of its own row', () =
   const sloppy = aQuorumsReport({ sloppy: true, read: { requests: 1, p50Ms: 9, p99Ms: 9 } });
   const report = { ...sloppy, nodes: 5, rows: [...aQuorumsReport().rows, ...sloppy.rows] };
   const last = formatQuorums(report).split('\n\n').at(-1);
-  expect(last).toMatch(/r=2 w=2 sloppy=false .* 2\.0 +4\.0\n/);
-  expect(last).toMatch(/r=1 w=1 .* 9\.0 +3\.0\n/);
+  expect(last).toMatch(/r=2 w=2 .* 2\.0 +4\.0\n/);
+  expect(last).toMatch(/r=1 w=1 .* 1\.0 +3\.0\n/);
 });
 
 it('marks the reads that succeed only because their key was written during the outage', () => {

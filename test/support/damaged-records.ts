@@ -18,8 +18,9 @@ export interface Setting {
   readonly fallbacks: readonly NodeId[];
 }
 
+/** Nodes beyond `n` are there to count as fallbacks. */
 export async function started(nodes: number, n = 3): Promise<Setting> {
-  const cluster = new InProcessCluster({ nodes, n, partitions: 4 });
+  const cluster = new InProcessCluster({ nodes, n, partitions: 4, sloppy: nodes > n });
   await cluster.start();
   const { partition, owners } = cluster.node('n1').api.ringOf('b', 'k');
   const [first, ...others] = owners;

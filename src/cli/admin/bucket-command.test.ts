@@ -51,7 +51,7 @@ describe('quorate bucket', () => {
     const { code, text, own } = await bucket('');
     expect([code, own]).toEqual([0, []]);
     expect(text).toBe(
-      'r            quorum\nw            quorum\nsloppy       true\nttl          none\nconflict     siblings\nvalue-bytes  1MiB\n',
+      'r            quorum\nw            quorum\nsloppy       false\nttl          none\nconflict     siblings\nvalue-bytes  1MiB\n',
     );
   });
 

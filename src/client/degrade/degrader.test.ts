@@ -193,6 +193,37 @@ describe('a quorum that was missed because of a peer', () => {
   });
 });
 
+describe('a degraded write in a cluster with more nodes than owners', () => {
+  /** Two nodes that are cut off from all others. Only the second owns the key. */
+  async function degradedWrite(options: { readonly sloppy?: true }): Promise<readonly string[]> {
+    const ids = ['n1', 'n2', 'n3', 'n4', 'n5'];
+    const facts = { ...ORDINARY, outcome: 'not_applied', required: 2, owners: ['n2', 'n3', 'n4'] };
+    const missed = problem(503, 'quorum-impossible', 'Quorum impossible', '1 of 2', facts);
+    const log: string[] = [];
+    for (const node of ids.slice(0, 2)) {
+      const members = ids.map((id) => ({ id, zone: id, state: 'active', seenAs: id === node ? 'up' : 'down' }));
+      const view = { node, epoch: 1, n: 3, settings: { r: 'quorum', w: 'quorum' }, members };
+      const respond = ({ method, target }: RecordedRequest): CannedAnswer => {
+        if (target === '/v1/cluster') return { status: 200, body: JSON.stringify(view) };
+        log.push(`${node} ${method} ${target}`);
+        return target.includes('w=1') ? WRITTEN_BY_ONE : missed;
+      };
+      servers.push(await CannedServer.start(respond));
+    }
+    const urls = servers.map(({ address }) => address);
+    await new QuorateClient(urls, { retryWrites: true }).put('b', 'k', 'v', { ...DEGRADE, ...options });
+    return log;
+  }
+
+  it('goes to an owner that the error names, without a request for the ring, and without `sloppy`', async () => {
+    expect(await degradedWrite({})).toEqual(['n1 PUT /v1/kv/b/k', 'n2 PUT /v1/kv/b/k?w=1']);
+  });
+
+  it('keeps the `sloppy` of its call', async () => {
+    expect((await degradedWrite({ sloppy: true })).at(-1)).toMatch(/^n2 PUT (?=.*w=1).*sloppy=true/);
+  });
+});
+
 describe('a call that asks for one replica', () => {
   const CALLS: readonly (readonly [string, (client: QuorateClient) => Promise<unknown>])[] = [
     ['get', (client) => client.get('b', 'k', { ...DEGRADE, r: 1 })],

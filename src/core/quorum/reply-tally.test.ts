@@ -187,7 +187,7 @@ describe('the tally of a write', () => {
     tally.failed(3, 'timeout');
     tally.acked(9);
     tally.acked(1);
-    expect(tally.report()).toEqual({ acked: [1, 9], failed: [{ node: 3, reason: 'down' }], pending: [2] });
+    expect(tally.report()).toEqual({ acked: [1, 9], failed: [{ node: 3, why: 'down' }], pending: [2] });
   });
 
   it('is told only of nodes that were asked', () => {

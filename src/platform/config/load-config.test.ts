@@ -39,7 +39,7 @@ describe('a sound file', () => {
   it('gets the documented defaults for all that it leaves out', () => {
     expect(configOf(file())).toMatchObject({
       partitions: 256,
-      replication: { n: 3, r: 'quorum', w: 'quorum', sloppy: true },
+      replication: { n: 3, r: 'quorum', w: 'quorum', sloppy: false },
       durability: 'flush',
       timeouts: {
         ...{ requestMs: 2000, progressMs: 10_000, idleMs: 120_000, drainMs: 10_000, drainNoticeMs: 2000 },
@@ -95,7 +95,7 @@ describe('a sound file', () => {
       file({
         limits: { valueBytes: '64KiB', objectBytes: 131_072 },
         timeouts: { request: '250ms', progress: '1m', idle: '65m', drain: '0ms', drainNotice: '0ms' },
-        replication: { n: 3, r: 1, w: 'all', sloppy: false },
+        replication: { n: 3, r: 1, w: 'all', sloppy: true },
         durability: 'os',
         partitions: 256,
       }),
@@ -103,7 +103,7 @@ describe('a sound file', () => {
     expect(config).toMatchObject({
       limits: { valueBytes: 65_536, objectBytes: 131_072 },
       timeouts: { requestMs: 250, progressMs: 60_000, idleMs: 3_900_000, drainMs: 0, drainNoticeMs: 0 },
-      replication: { n: 3, r: 1, w: 'all', sloppy: false },
+      replication: { n: 3, r: 1, w: 'all', sloppy: true },
       durability: 'os',
       partitions: 256,
     });

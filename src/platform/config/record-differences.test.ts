@@ -32,10 +32,10 @@ describe('what cluster.yaml says beside the cluster’s record', () => {
     ]);
   });
 
-  it('counts a cluster without the setting sloppy as sloppy', () => {
-    expect(differences({ replication: { sloppy: true } })).toEqual([]);
-    expect(differences({ replication: { sloppy: false } })).toEqual([
-      expect.stringMatching(/^replication.sloppy is true in this cluster, .*"sloppy":false/),
+  it('counts a cluster without the setting sloppy as strict', () => {
+    expect(differences({ replication: { sloppy: false } })).toEqual([]);
+    expect(differences({ replication: { sloppy: true } })).toEqual([
+      expect.stringMatching(/^replication.sloppy is false in this cluster, .*"sloppy":true/),
     ]);
   });
 

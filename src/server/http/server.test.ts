@@ -145,7 +145,7 @@ describe('an error of the store', () => {
     const response = await http.request('GET', '/v1/kv/carts/42');
     expect([response.status, response.headers['quorate-epoch']]).toEqual([504, '17']);
     expect(response.text).toBe(
-      '{"type":"about:blank","title":"Write quorum not met","status":504,"code":"quorum-not-met","detail":"1 of 2 required acknowledgements in time","instance":"/v1/kv/carts/42","required":2,"acked":["n2"],"failed":[{"node":"n1","reason":"down"}],"pending":["n3"],"outcome":"unknown","retryable":true,"epoch":17}',
+      '{"type":"about:blank","title":"Write quorum not met","status":504,"code":"quorum-not-met","detail":"1 of 2 required acknowledgements in time","instance":"/v1/kv/carts/42","required":2,"acked":["n2"],"failed":[{"node":"n1","code":"unreachable","reason":"down"}],"pending":["n3"],"outcome":"unknown","retryable":true,"epoch":17}',
     );
     expect(http.errors).toEqual([]);
   });

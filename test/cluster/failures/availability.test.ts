@@ -100,9 +100,10 @@ async function redis({ cluster, token }: Scene, bucket: string, command: string)
 }
 
 async function list({ client }: Scene): Promise<Partly | undefined> {
-  const page = await client.list('listed');
-  expect(page).toMatchObject({ keys: ['old'], complete: true });
-  return page.degraded ? new Partly('may be stale') : undefined;
+  const usual = await client.list('listed');
+  const page = usual.complete ? usual : await client.list('listed', { r: 1 });
+  expect([page.keys, page.complete, page.degraded]).toEqual([['old'], true, undefined]);
+  return usual.complete ? undefined : new Partly('only with `r=1`');
 }
 
 async function followWrite({ client }: Scene): Promise<void> {

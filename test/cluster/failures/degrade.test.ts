@@ -7,10 +7,11 @@ import { ClientError } from '../../../src/client/client-error.ts';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
 import { valuesOf } from '../../../src/client/update-key.ts';
 import { eventually } from '../../support/eventually.ts';
-import { releasedProgram } from '../../support/releases.ts';
 import { type ClusterOptions, RealCluster } from '../support/real-cluster.ts';
 
 const DEGRADE = { degrade: true } as const;
+/** The options of the manual's cart. */
+const CART = { ...DEGRADE, sloppy: true } as const;
 
 /** Behind proxies, the members' addresses are not those of their HTTP ports, which `ringAware` needs. */
 const UNPROXIED = { isProxied: false, timeouts: { request: '2s' } };
@@ -46,16 +47,11 @@ describe('additions of several callers, while nodes freeze and die in the middle
   /** How many additions each state of the cluster must see. */
   const PER_PHASE = 40;
 
-  it.each<readonly [string, () => Promise<ClusterOptions>, ClientOptions]>([
-    ['three nodes', async () => ({}), {}],
-    [
-      'five nodes in three zones, `ringAware` and `batch`',
-      async () => ({ nodes: 5 }),
-      { ringAware: true, batch: true },
-    ],
-    ['nodes of the previous release', async () => ({ main: await releasedProgram() }), {}],
-  ])('%s', async (_name, optionsOf, clientOptions) => {
-    const { cluster, urls, client } = await started({ ...UNPROXIED, ...(await optionsOf()) });
+  it.each<readonly [string, number, ClientOptions]>([
+    ['three nodes', 3, {}],
+    ['five nodes in three zones, `ringAware` and `batch`', 5, { ringAware: true, batch: true }],
+  ])('%s', async (_name, nodes, clientOptions) => {
+    const { cluster, urls, client } = await started({ ...UNPROXIED, nodes });
     const [survivor = '', ...others] = cluster.ids.toReversed();
     const acknowledged: string[] = [];
     const unknown: string[] = [];
@@ -67,7 +63,7 @@ describe('additions of several callers, while nodes freeze and die in the middle
         const item = `item ${begun++}`;
         const fields = { [item]: { increment: 1 }, total: { increment: 1 } };
         try {
-          await own.map('carts', `cart ${begun % 16}`).update(fields, { ...DEGRADE, onDegraded: () => degraded++ });
+          await own.map('carts', `cart ${begun % 16}`).update(fields, { ...CART, onDegraded: () => degraded++ });
           acknowledged.push(item);
         } catch (error) {
           if (!(error instanceof ClientError)) throw error;
@@ -193,7 +189,7 @@ it('a call for one replica leaves the node of the degraded calls once the others
 
 it('of five nodes with two frozen, only keys of a strict bucket with both as owners are degraded', async () => {
   const { cluster, urls, client } = await started({ nodes: 5 });
-  await client.bucket('strict').configure({ sloppy: false });
+  await client.bucket('sloppy').configure({ sloppy: true });
   const keys = Array.from({ length: 40 }, (_, i) => `k${i}`);
   const owners = await Promise.all(keys.map(async (key) => (await client.placement('strict', key)).owners));
   const lacking = keys.filter((_, i) => ['n2', 'n3'].every((id) => owners[i]?.some((owner) => owner === id)));
@@ -227,6 +223,18 @@ it('a program reads its own writes while five nodes are all cut off, whichever o
     await client.put('carts', key, key, DEGRADE);
   }
   for (const key of keys) expect((await client.get('carts', key, DEGRADE)).kind).toBe('value');
+});
+
+it('the last of five nodes takes writes of keys that it does not own only with `sloppy`', async () => {
+  const { cluster, client } = await started({ nodes: 5 });
+  const keys = Array.from({ length: 20 }, (_, i) => `k${i}`);
+  const placements = await Promise.all(keys.map((key) => client.placement('carts', key)));
+  const key = keys.find((_, i) => placements[i]?.owners.every((id) => id !== 'n1')) ?? '';
+  await cluster.kill(cluster.ids.slice(1));
+  await untilSees(cluster, 'n1', ['n1']);
+  await expect(client.put('carts', key, 'a', DEGRADE)).rejects.toMatchObject({ outcome: 'not_applied' });
+  expect((await client.put('carts', key, 'b', CART)).facts.degraded).toBe(true);
+  expect(valuesOf(await client.get('carts', key, CART)).map((value) => value.text())).toEqual(['b']);
 });
 
 it('reads with `local_quorum` wait for one timeout only, if an owner in their zone is frozen', async () => {

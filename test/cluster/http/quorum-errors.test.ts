@@ -79,12 +79,17 @@ describe('with one node killed', () => {
       for (const sent of [{ method: 'PUT', body: 'x' }, { method: 'DELETE' }]) {
         expect(await problemOf(ask(from, `/v1/kv/b/${key}?w=3`, sent))).toMatchObject({
           ...{ status: 503, code: 'quorum-impossible', outcome: 'not_applied', retryable: true, required: 3 },
-          ...{ acked: [], failed: [{ node: 'n2', reason: 'down' }], pending: [], epoch: expect.any(Number) },
+          ...{
+            acked: [],
+            failed: [{ node: 'n2', code: 'unreachable', reason: 'down' }],
+            pending: [],
+            epoch: expect.any(Number),
+          },
         });
       }
       const refused = await problemOf(ask(from, `/v1/kv/b/${key}?r=all`));
       expect(refused).toMatchObject({ status: 503, code: 'quorum-impossible', required: 3, retryable: true });
-      expect(refused.failed).toEqual([{ node: 'n2', reason: 'down' }]);
+      expect(refused.failed).toEqual([{ node: 'n2', code: 'unreachable', reason: 'down' }]);
       expect(refused.outcome).toBeUndefined();
       expect((await ask(from, `/v1/kv/b/${key}?r=2`)).status).toBe(404);
     }
@@ -103,7 +108,7 @@ describe('with two nodes killed', () => {
     expect((await ask('n3', '/v1/kv/b/kept?r=1')).body.toString()).toBe('alone');
     expect((await ask('n3', '/v1/kv/b/kept?w=1', { method: 'DELETE' })).status).toBe(204);
     expect((await ask('n3', '/readyz')).status).toBe(200);
-    const failed = expect.arrayContaining(['n1', 'n2'].map((node) => ({ node, reason: 'down' })));
+    const failed = expect.arrayContaining(['n1', 'n2'].map((node) => ({ node, code: 'unreachable', reason: 'down' })));
     const write = await problemOf(put('n3', '/v1/kv/b/kept', 'x'));
     expect(write).toMatchObject({
       status: 503,
@@ -188,7 +193,7 @@ describe('with one node paused', () => {
         status: 503,
         code: 'quorum-impossible',
         outcome: 'not_applied',
-        failed: [{ node: 'n2', reason: 'suspect' }],
+        failed: [{ node: 'n2', code: 'unreachable', reason: 'suspect' }],
       },
     });
     expect((await ask('n1', `/v1/kv/b/${key}?r=2`)).status).toBe(404);

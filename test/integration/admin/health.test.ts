@@ -194,8 +194,8 @@ describe('three nodes', () => {
   });
 });
 
-it('a fourth node stands in for writes, but not for all reads', async () => {
-  await started({ nodes: 4, n: 3 });
+it('in a sloppy cluster, a fourth node stands in for writes, but not for all reads', async () => {
+  await started({ nodes: 4, n: 3, sloppy: true });
   await cluster.crash('n4');
   await says('n4 is unreachable: reads and writes continue, but the loss of one more node would stop some reads');
   await cluster.crash('n3');
@@ -214,19 +214,19 @@ it('five nodes say for which keys requests work, as one after another is lost', 
   };
   for (const id of ['n4', 'n5']) await cluster.crash(id);
   await says(
-    'At n1, reads fail for some keys, and work for the others; writes work. Possibly stale reads (`r=1`) still work. n4 and n5 are unreachable.',
+    'At n1, reads and writes fail for some keys, and work for the others. Possibly stale reads (`r=1`) and writes to one node (`w=1`) still work. n4 and n5 are unreachable.',
   );
   expect([await shares(), await shares({ level: 1 })]).toEqual([
-    ['some', 'none'],
+    ['some', 'some'],
     ['none', 'none'],
   ]);
   for (const id of ['n2', 'n3']) await cluster.crash(id);
   await says(
-    'At n1, reads and writes fail with the default quorums. Possibly stale reads (`r=1`) still work for some keys; writes to one node (`w=1`) still work.',
+    'At n1, reads and writes fail with the default quorums. Possibly stale reads (`r=1`) and writes to one node (`w=1`) still work for some keys.',
   );
   expect([await shares(), await shares({ level: 1 })]).toEqual([
     ['all', 'all'],
-    ['some', 'none'],
+    ['some', 'some'],
   ]);
 });
 

@@ -74,8 +74,8 @@ describe('the cheapest quorums', () => {
   });
 });
 
-it('overlapping quorums are recommended as strict ones on more nodes than n', async () => {
-  const cluster = new InProcessCluster({ nodes: 4 });
+it('overlapping quorums are recommended as strict ones in a sloppy cluster of more nodes than n', async () => {
+  const cluster = new InProcessCluster({ nodes: 4, sloppy: true });
   await cluster.start();
   const { api } = cluster.node('n1');
   await cluster.settle(Promise.all(Array.from({ length: 1000 }, (_, i) => api.keys.write(put(`${i}`, 'x')))));

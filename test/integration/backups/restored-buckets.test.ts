@@ -185,7 +185,7 @@ describe('a restored cluster has nothing of a deleted bucket', () => {
   });
 
   it.each(['siblings', 'refuse'] as const)('in hints (then %s)', async (conflict) => {
-    await start({ nodes: 4, n: 1 });
+    await start({ nodes: 4, n: 1, sloppy: true });
     await cluster.stop('n2');
     await cluster.pass(3000);
     await putAll('old', {});

@@ -88,12 +88,12 @@ describe('a cluster that is restored beside the one that it came from', () => {
 
   it('has the default quorums of the cluster and its buckets', async () => {
     const { api } = cluster.node('n1');
-    await cluster.settle(api.putSettings({ sloppy: false }, 5000));
-    await cluster.settle(api.putBucket('own', { sloppy: true, writeR: 1 }, 5000));
+    await cluster.settle(api.putSettings({ sloppy: true }, 5000));
+    await cluster.settle(api.putBucket('own', { sloppy: false, writeR: 1 }, 5000));
     await restoreFolders(drill, await backups());
     await drill.start();
-    expect(drill.node('n2').api.bucket('own')).toMatchObject({ sloppy: true, writeR: 1 });
-    expect(drill.node('n2').api.bucket('b').sloppy).toBe(false);
+    expect(drill.node('n2').api.bucket('own')).toMatchObject({ sloppy: false, writeR: 1 });
+    expect(drill.node('n2').api.bucket('b').sloppy).toBe(true);
   });
 
   it('does not look for members that were not restored, and that its file does not name', async () => {

@@ -23,19 +23,20 @@ async function withOneOwner(properties: BucketProperties, sloppy?: boolean) {
   return { ...started, owner };
 }
 
-/** Starts nothing. The nodes that are named have `sloppy: false` in their files. */
-function withStrictFiles(nodes: number, strict: readonly string[]): InProcessCluster {
+/** Starts nothing. The nodes that are named have `sloppy: true` in their files. */
+function withSloppyFiles(nodes: number, sloppy: readonly string[]): InProcessCluster {
   const cluster = new InProcessCluster({ nodes });
   const { config } = cluster;
-  for (const id of strict)
-    cluster.configs.set(id, { ...config, replication: { ...config.replication, sloppy: false } });
+  for (const id of sloppy) cluster.configs.set(id, { ...config, replication: { ...config.replication, sloppy: true } });
   return cluster;
 }
 
 describe('a request with two of three owners down', () => {
   it.each([
-    { setting: undefined, property: undefined, sloppy: undefined, succeeds: true },
-    { setting: undefined, property: false, sloppy: undefined, succeeds: false },
+    { setting: undefined, property: undefined, sloppy: undefined, succeeds: false },
+    { setting: undefined, property: undefined, sloppy: true, succeeds: true },
+    { setting: true, property: undefined, sloppy: undefined, succeeds: true },
+    { setting: true, property: false, sloppy: undefined, succeeds: false },
     { setting: false, property: undefined, sloppy: undefined, succeeds: false },
     { setting: false, property: true, sloppy: undefined, succeeds: true },
     { setting: false, property: false, sloppy: true, succeeds: true },
@@ -68,23 +69,23 @@ describe('a request with two of three owners down', () => {
 });
 
 it('the health of the cluster counts no fallbacks for a strict bucket', async () => {
-  const { cluster, api } = await startWithBucket({ w: 'all' }, { nodes: 5, partitions: 8 });
+  const { cluster, api } = await startWithBucket({ w: 'all', sloppy: true }, { nodes: 5, partitions: 8 });
   await cluster.crash('n5');
   await cluster.pass(4000);
   expect(JSON.stringify(api('n1').health())).not.toContain('except');
-  await cluster.settle(api('n1').putBucket('b', { w: 'all', sloppy: false }, 5000));
-  expect(JSON.stringify(api('n1').health())).toContain('except writes in buckets with w=all and sloppy=false');
+  await cluster.settle(api('n1').putBucket('b', { w: 'all' }, 5000));
+  expect(JSON.stringify(api('n1').health())).toContain('except writes in buckets with w=all.');
 });
 
 describe('the properties', () => {
   it('survive a restart of all nodes, and go with their bucket', async () => {
-    const { cluster, api } = await startWithBucket({ sloppy: true, writeR: 1 });
-    await cluster.settle(api('n1').putSettings({ sloppy: false }, 5000));
+    const { cluster, api } = await startWithBucket({ sloppy: false, writeR: 1 });
+    await cluster.settle(api('n1').putSettings({ sloppy: true }, 5000));
     for (const id of cluster.ids) await cluster.crash(id);
     await cluster.start();
-    expect(api('n2').bucket('b')).toMatchObject({ sloppy: true, writeR: 1 });
+    expect(api('n2').bucket('b')).toMatchObject({ sloppy: false, writeR: 1 });
     await cluster.settle(api('n2').deleteBucket('b', 10_000));
-    expect(api('n2').bucket('b').sloppy).toBe(false);
+    expect(api('n2').bucket('b').sloppy).toBe(true);
     expect(api('n2').bucket('b').writeR).toBeUndefined();
   });
 
@@ -99,14 +100,14 @@ describe('the properties', () => {
 });
 
 it('no cluster is created from files that differ in `sloppy`', async () => {
-  const cluster = withStrictFiles(3, ['n1', 'n2']);
+  const cluster = withSloppyFiles(3, ['n1', 'n2']);
   for (const id of cluster.ids) await cluster.launch(id);
   await cluster.until(() => cluster.fatal.has('n1'), 'n1 to end');
   expect(cluster.fatal.get('n1')?.message).toContain('the configuration differs from that of n3');
 });
 
 it('a cluster is created with the `sloppy` of its files', async () => {
-  const cluster = withStrictFiles(3, ['n1', 'n2', 'n3']);
+  const cluster = withSloppyFiles(3, ['n1', 'n2', 'n3']);
   await cluster.start();
-  expect(cluster.node('n1').api.bucket('b').sloppy).toBe(false);
+  expect(cluster.node('n1').api.bucket('b').sloppy).toBe(true);
 });

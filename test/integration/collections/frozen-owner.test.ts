@@ -120,7 +120,7 @@ describe('the copy of a large list', () => {
   it('names the owners that are silent at the deadline', async () => {
     for (const owner of owners.slice(1)) cluster.pause(owner);
     const { details } = await errorOf(copyThrough(first));
-    expect(details.failed).toEqual(owners.slice(1).map((node) => ({ node, reason: 'timeout' })));
+    expect(details.failed).toEqual(owners.slice(1).map((node) => ({ node, code: 'timeout', reason: 'timeout' })));
   });
 
   it.each(['an owner', 'another node'])('fails by its deadline without a majority, through %s', async (through) => {

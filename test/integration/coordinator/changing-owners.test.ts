@@ -28,7 +28,7 @@ const CASES: readonly Case[] = [
 ];
 
 it.each(CASES)('while $what, a read returns nothing that the next owner lacks (monotonic-reads)', async (one) => {
-  const cluster = new InProcessCluster(one);
+  const cluster = new InProcessCluster({ ...one, sloppy: one.isOneDown === true });
   await cluster.start();
   const { api, membership } = cluster.node('n2');
   const keys = Array.from({ length: 40 }, (_, i) => `key-${i}`);

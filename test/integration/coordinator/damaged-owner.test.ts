@@ -128,7 +128,10 @@ describe('a write of a key that its first owner cannot read', () => {
   it('fails with an unknown outcome if the damaged owner is needed and has no fallback', async () => {
     expect(await errorOf(write(owner(1), 'after', { w: 'all' }))).toMatchObject({
       code: 'quorum-not-met',
-      details: { outcome: 'unknown', failed: [{ node: owner(0), reason: expect.stringContaining('damaged') }] },
+      details: {
+        outcome: 'unknown',
+        failed: [{ node: owner(0), code: 'declined', reason: expect.stringContaining('damaged') }],
+      },
     });
   });
 });
@@ -147,7 +150,7 @@ describe('an owner whose disk is overloaded', () => {
 });
 
 describe('if fallbacks are available', () => {
-  beforeEach(() => start({ nodes: 5, n: 3 }, 1));
+  beforeEach(() => start({ nodes: 5, n: 3, sloppy: true }, 1));
   const fallbacks = () => cluster.ids.filter((id) => !owners.includes(id));
 
   it('a fallback keeps the write for the owner with the damaged record, and delivers it after the repair', async () => {
@@ -175,6 +178,7 @@ describe('a write of a key that no owner can read', () => {
       expect(error.details.failed).toEqual(
         inReadOrder(node, owners).map((id) => ({
           node: id,
+          code: 'declined',
           reason: expect.stringContaining('damaged'),
         })),
       );
@@ -209,7 +213,7 @@ describe('a blind write whose read needs an owner with a transient read error (l
       details: {
         outcome: 'not_applied',
         retryable: true,
-        failed: expect.arrayContaining([{ node: owner(0), reason: 'Stored data cannot be read.' }]),
+        failed: expect.arrayContaining([{ node: owner(0), code: 'declined', reason: 'Stored data cannot be read.' }]),
       },
     });
     await attempt();

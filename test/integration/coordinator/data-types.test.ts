@@ -298,7 +298,7 @@ describe('counters, sets and maps', () => {
   });
 
   it('are accepted by fallbacks for all owners, without lost or duplicated operations', async () => {
-    const five = new InProcessCluster({ nodes: 5, n: 2, partitions: 1 });
+    const five = new InProcessCluster({ nodes: 5, n: 2, partitions: 1, sloppy: true });
     await five.start();
     const api = (node: string) => five.node(node).api;
     const settled = <T>(work: Promise<T>): Promise<T> => five.settle(work);

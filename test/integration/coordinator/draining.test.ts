@@ -186,7 +186,7 @@ describe('a node with hints', () => {
     const [, , away = ''] = api('n1').ringOf('b', owned ?? '').owners;
     await cluster.crash(away);
     await cluster.pass(1);
-    await cluster.settle(api('n1').keys.write(put(owned ?? '', 'v', { w: 3 })));
+    await cluster.settle(api('n1').keys.write(put(owned ?? '', 'v')));
     await cluster.pass(2500);
     const keeper = cluster.ids.find((id) => cluster.isRunning(id) && cluster.node(id).hints.count > 0) ?? '';
     api(keeper).drain(true);

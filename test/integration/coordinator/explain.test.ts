@@ -24,7 +24,7 @@ describe('an explanation', () => {
   const atMs = expect.any(Number);
 
   beforeEach(async () => {
-    cluster = new InProcessCluster({ nodes: 4, n: 3 });
+    cluster = new InProcessCluster({ nodes: 4, n: 3, sloppy: true });
     await cluster.start();
     stranger = cluster.ids.find((id) => !api('n1').ringOf('b', key).owners.includes(id)) ?? '';
   });

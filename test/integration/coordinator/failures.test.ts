@@ -46,7 +46,7 @@ describe('in a cluster of three', () => {
       code: 'quorum-impossible',
       details: { required: 2, acked: [], pending: [], outcome: 'not_applied', retryable: true, epoch: 1 },
     });
-    expect(value.details.failed).toEqual(['n2', 'n3'].map((node) => ({ node, reason: 'down' })));
+    expect(value.details.failed).toEqual(['n2', 'n3'].map((node) => ({ node, code: 'unreachable', reason: 'down' })));
     expect(storedAt('n1', 'k')).toBeUndefined();
     expect((await write('n1', put('k', 'v', { w: 1 }))).quorum.owners).toBe(1);
   });

@@ -104,6 +104,6 @@ it.each([
   ['sets', 1],
 ])('a context from a feed without values covers all contents of the key, in the bucket %s', async (bucket, count) => {
   for (const { key, found } of await follow(bucket, false, undefined, count))
-    await cluster.settle(api().keys.write(remove(key, { bucket, context: found?.context, w: 'all' })));
+    await cluster.settle(api().keys.write(remove(key, { bucket, context: found?.context })));
   expect((await list({ bucket })).entries).toEqual([]);
 });

@@ -19,7 +19,7 @@ const ownerOn = (machine: string, key: string): string =>
 /** `layout` has the machine of each node: `aabb` is two machines with two nodes each. */
 async function start(layout: string): Promise<void> {
   machines = layout;
-  cluster = new InProcessCluster({ nodes: layout.length, partitions: 16 });
+  cluster = new InProcessCluster({ nodes: layout.length, partitions: 16, sloppy: true });
   const nodes = cluster.config.nodes.map((node) => ({ ...node, zone: 'z', machine: machineOf(node.id) }));
   for (const id of cluster.ids) cluster.configs.set(id, { ...cluster.config, nodes });
   await cluster.start();

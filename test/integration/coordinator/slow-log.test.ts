@@ -47,7 +47,7 @@ describe('the slow request log', () => {
     expectExplained((explain) => api(node).keys.get(get(key, { explain, ...more })));
 
   beforeEach(async () => {
-    cluster = new InProcessCluster({ nodes: 4, n: 3 });
+    cluster = new InProcessCluster({ nodes: 4, n: 3, sloppy: true });
     for (const id of cluster.ids) {
       const timeouts = { ...cluster.config.timeouts, slowMs: SLOW_MS };
       cluster.configs.set(id, { ...cluster.config, timeouts });

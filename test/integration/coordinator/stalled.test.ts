@@ -26,7 +26,7 @@ const seenAs = (node: string, other: string) =>
     .members.find(({ id }) => id === other)?.seenAs;
 
 async function startWith(n: number): Promise<void> {
-  cluster = new InProcessCluster({ nodes: 5, n, zones: 1 });
+  cluster = new InProcessCluster({ nodes: 5, n, zones: 1, sloppy: true });
   await cluster.start();
   const { preferenceList } = api('n1').ringOf('b', KEY);
   owners = preferenceList.slice(0, n);

@@ -82,6 +82,8 @@ it("it does not wait for the coordinator's own disk", async () => {
 it('it says when owners are missing, and fails without any', async () => {
   const { cluster, owners, outsider, listing, list } = await fiveNodes();
   for (const id of owners.slice(1)) await cluster.crash(id);
+  expect(await list(outsider, { prefix: 'b/' })).toMatchObject({ isComplete: false });
+  await cluster.settle(cluster.node(outsider).api.putBucket(bucket, { sloppy: true }, 5000));
   expect(await list(outsider, { prefix: 'b/' })).toMatchObject({ keys: ROOM, isComplete: true, isDegraded: true });
   expect(await list(outsider, { prefix: 'b/', r: 'quorum' })).toMatchObject({ isComplete: false });
   await cluster.crash(owners[0] ?? '');

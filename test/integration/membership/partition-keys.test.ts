@@ -18,8 +18,8 @@ let cluster: InProcessCluster;
 /** Of each room, ascending. Every key is its own value. */
 let messages: string[];
 
-async function create(nodes: number): Promise<void> {
-  cluster = new InProcessCluster({ nodes });
+async function create(nodes: number, sloppy = false): Promise<void> {
+  cluster = new InProcessCluster({ nodes, sloppy });
   messages = [];
   await cluster.start();
   for (const [bucket, conflict] of Object.entries(CONFLICTS))
@@ -114,8 +114,8 @@ describe('buckets with partition keys on three nodes', () => {
   });
 });
 
-describe('buckets with partition keys on five nodes', () => {
-  beforeEach(() => create(5));
+describe('sloppy buckets with partition keys on five nodes', () => {
+  beforeEach(() => create(5, true));
 
   it('list every room while two nodes are down, and have all later writes once these are back', async () => {
     // A linearizable bucket needs two of the three owners.

@@ -125,9 +125,9 @@ describe('current-view-first', () => {
     const { cluster, api, leader, late, write } = await start({});
     cluster.cut(leader, late);
     await cluster.pass(3000);
-    await cluster.settle(api(leader).putSettings({ w: 1, sloppy: false }, 5000));
+    await cluster.settle(api(leader).putSettings({ w: 1, sloppy: true }, 5000));
     expect((await write(put('k', 'v'), late)).quorum.required).toBe(1);
-    expect(api(late).bucket('b').sloppy).toBe(false);
+    expect(api(late).bucket('b').sloppy).toBe(true);
   });
 
   it('covers quotas and the size of values', async () => {

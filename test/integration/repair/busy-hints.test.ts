@@ -22,7 +22,7 @@ const hintsOf = (key: string) => running().flatMap((id) => cluster.node(id).hint
 const deltaCount = () => running().flatMap((id) => cluster.store(id).metaWithPrefix(DELTAS)).length;
 
 async function start(nodes: number): Promise<void> {
-  cluster = new InProcessCluster({ nodes, partitions: 1, zones: nodes });
+  cluster = new InProcessCluster({ nodes, partitions: 1, zones: nodes, sloppy: true });
   await cluster.start();
   await cluster.pass(3000);
   owners = [...cluster.node('n1').api.ringOf('b', 'map').owners];
@@ -77,7 +77,7 @@ describe.each([3, 5])('with one of %i nodes down', (nodes) => {
     const taken: TakenBackup[] = [];
     for (const id of running()) taken.push(await backupOf(cluster, id));
     const nowMs = cluster.clock.monotonicMs();
-    cluster = new InProcessCluster({ nodes, partitions: 1, zones: nodes });
+    cluster = new InProcessCluster({ nodes, partitions: 1, zones: nodes, sloppy: true });
     cluster.clock.advance(nowMs);
     await restoreFolders(cluster, taken);
     await cluster.start();

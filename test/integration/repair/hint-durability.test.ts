@@ -5,7 +5,7 @@ import { METHOD } from '../../support/methods.ts';
 import { get, put, valuesOf } from '../../support/requests.ts';
 
 it('a hint stays until its owner has flushed it, also where writes are acknowledged unflushed (hint-until-durable)', async () => {
-  const cluster = new InProcessCluster({ nodes: 3, n: 1 });
+  const cluster = new InProcessCluster({ nodes: 3, n: 1, sloppy: true });
   await cluster.start();
   await cluster.settle(cluster.node('n1').membership.proposals.putSettings({ durability: 'os' }, 5000));
   const kept = (): number => cluster.node('n1').hints.count + cluster.node('n2').hints.count;

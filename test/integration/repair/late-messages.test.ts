@@ -63,7 +63,7 @@ const leftovers = () =>
 
 beforeEach(async () => {
   kept = [];
-  cluster = new InProcessCluster({ nodes: 5, n: 3, partitions: PARTITIONS });
+  cluster = new InProcessCluster({ nodes: 5, n: 3, partitions: PARTITIONS, sloppy: true });
   await cluster.start();
 });
 
@@ -115,7 +115,7 @@ describe('while partitions change their owners', () => {
 
 describe('a forwarded write', () => {
   it('is refused in time by a node with an earlier view that would not stand in for anybody', async () => {
-    cluster = new InProcessCluster({ nodes: 7, n: 3, partitions: PARTITIONS });
+    cluster = new InProcessCluster({ nodes: 7, n: 3, partitions: PARTITIONS, sloppy: true });
     await cluster.start();
     // The first three fallbacks stand in for the owners, so the fourth forwards the write to them.
     const { owners, preferenceList } = api('n1').ringOf('b', 'k');

@@ -28,7 +28,7 @@ const operation = (type: CrdtType, steps: Step | Step[], more: Partial<WriteRequ
 
 /** `stalled`, `other` and `third` own the key. */
 async function start(nodes = 3) {
-  const cluster = new InProcessCluster({ nodes, partitions: 1, zones: nodes });
+  const cluster = new InProcessCluster({ nodes, partitions: 1, zones: nodes, sloppy: true });
   await cluster.start();
   await cluster.pass(1500);
   const [stalled, other, third, outsider] = cluster.node('n1').api.ringOf('b', 'k').preferenceList as Ring;

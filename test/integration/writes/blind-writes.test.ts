@@ -335,7 +335,7 @@ describe('a write without a context (read-before-write)', () => {
 });
 
 it('a blind write that a fallback coordinates replaces the values that suspected owners report', async () => {
-  const cluster = new InProcessCluster({ nodes: 5, n: 3, partitions: 1 });
+  const cluster = new InProcessCluster({ nodes: 5, n: 3, partitions: 1, sloppy: true });
   await cluster.start();
   const { owners, preferenceList } = cluster.node('n1').api.ringOf('b', 'k');
   const fallbacks: readonly string[] = preferenceList.slice(3);

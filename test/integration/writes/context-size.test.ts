@@ -17,7 +17,7 @@ const operate = (type: Operation['type'], ...steps: Operation['steps']): Fields 
 
 /** Five nodes with one partition, so that all keys share a causal clock. */
 async function fiveNodes() {
-  const cluster = new InProcessCluster({ nodes: 5, partitions: 1 });
+  const cluster = new InProcessCluster({ nodes: 5, partitions: 1, sloppy: true });
   await cluster.start();
   const { owners } = cluster.node('n1').api.ringOf('b', 'k');
   const others = cluster.ids.filter((id) => !owners.includes(id));

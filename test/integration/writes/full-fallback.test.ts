@@ -14,7 +14,7 @@ const hintsAt = (place: number): number => cluster.node(fallback(place)).hints.c
 
 /** Starts a cluster in which only these fallbacks have room for hints, and all owners are down. */
 async function start(...withRoom: readonly number[]): Promise<void> {
-  cluster = new InProcessCluster({ nodes: 5, n: 3 });
+  cluster = new InProcessCluster({ nodes: 5, n: 3, sloppy: true });
   const { config } = cluster;
   await cluster.start();
   const { preferenceList } = cluster.node('n1').api.ringOf('b', KEY);

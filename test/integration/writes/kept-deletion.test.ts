@@ -7,7 +7,7 @@ import { get, put, remove, valuesOf } from '../../support/requests.ts';
 const EXCHANGES: readonly unknown[] = [METHOD.sync, METHOD.missing, METHOD.compare, METHOD.hint];
 
 it('a deletion seen by a read of two owners and a fallback stays visible, although only the fallback had it (monotonic-reads)', async () => {
-  const cluster = new InProcessCluster({ nodes: 5, n: 3, partitions: 1 });
+  const cluster = new InProcessCluster({ nodes: 5, n: 3, partitions: 1, sloppy: true });
   await cluster.start();
   const api = (node: string) => cluster.node(node).api;
   const { owners } = api('n1').ringOf('b', 'k');

@@ -12,7 +12,7 @@ const COPIES: readonly unknown[] = [METHOD.replicate, METHOD.replicateAll];
 
 /** Owners that converge only through requests. */
 async function start(n: number, conflict: 'siblings' | 'lww' = 'siblings', nodes = n) {
-  const cluster = new InProcessCluster({ nodes, n, partitions: 1 });
+  const cluster = new InProcessCluster({ nodes, n, partitions: 1, sloppy: nodes > n });
   for (const id of cluster.ids)
     cluster.configs.set(id, { ...cluster.config, limits: { ...cluster.config.limits, siblings: 100 } });
   await cluster.start();
@@ -179,7 +179,7 @@ it('a write that reads first is not delayed by a minority that hangs', async () 
 it.each(['crash', 'pause'] as const)(
   'a sloppy quorum accepts a write with an Idempotency-Key after a %s of most owners',
   async (fault) => {
-    const cluster = new InProcessCluster({ nodes: 5, n: 3, partitions: 1 });
+    const cluster = new InProcessCluster({ nodes: 5, n: 3, partitions: 1, sloppy: true });
     await cluster.start();
     const [first = '', ...others] = cluster.node('n1').api.ringOf('b', 'k').owners;
     for (const other of others) await cluster[fault](other);

@@ -46,7 +46,7 @@ async function suspectedWhileWritten(node: string): Promise<void> {
 }
 
 beforeEach(async () => {
-  cluster = new InProcessCluster({ nodes: 5, n: 3 });
+  cluster = new InProcessCluster({ nodes: 5, n: 3, sloppy: true });
   await cluster.start();
   const { preferenceList } = api('n1').ringOf('b', KEY);
   numbers = new Map(

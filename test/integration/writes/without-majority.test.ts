@@ -43,7 +43,7 @@ async function writeWithSlowOwner(request: WriteRequest) {
 }
 
 beforeEach(async () => {
-  cluster = new InProcessCluster({ nodes: 5, partitions: 1, zones: 5 });
+  cluster = new InProcessCluster({ nodes: 5, partitions: 1, zones: 5, sloppy: true });
   await cluster.start();
   const { preferenceList } = cluster.node('n1').api.ringOf('b', 'k');
   owners = preferenceList.slice(0, 3);

@@ -37,7 +37,7 @@ async function writeBehindFirst(request: WriteRequest): Promise<void> {
 }
 
 beforeEach(async () => {
-  cluster = new InProcessCluster({ nodes: 5, partitions: 1, zones: 5 });
+  cluster = new InProcessCluster({ nodes: 5, partitions: 1, zones: 5, sloppy: true });
   await cluster.start();
   await cluster.pass(4000);
   [first = '', second = '', third = '', outsider = ''] = cluster.node('n1').api.ringOf('b', 'k').preferenceList;

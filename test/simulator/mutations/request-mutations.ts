@@ -35,7 +35,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     name: 'an owner that failed counts as one that has the write',
     rule: 'quorums-intersect',
     file: 'replication/coordinator/write/replication-machine.js',
-    find: 'this.onFailure(contact, event.reason)',
+    find: 'this.onFailure(contact, whyFailed(event))',
     replace: 'this.onAck(contact, 0)',
     checkers: ['copies', 'quorums', 'strict quorum', 'convergence'],
     seedsMax: 60,
