@@ -28,6 +28,11 @@ describe('a line', () => {
     });
   });
 
+  it('has the names of its metadata in lower case', () => {
+    const line = read({ key: 'a', value: 'v', meta: { userId: 'Ann' } });
+    expect(line?.versions).toEqual([{ value: 'v', meta: { userid: 'Ann' } }]);
+  });
+
   it('can be as simple as a key and a value', () => {
     expect(read({ key: 'a', value: '' })).toEqual({ key: 'a', versions: [{ value: '' }] });
     expect(read({ key: 'a', json: null, ttl: '1h' })).toEqual({
@@ -92,6 +97,7 @@ test.each<[string | object, string]>([
   [{ key: 'a', value: 'v', expires: '1800' }, 'expires: expected a date'],
   [{ key: 'a', value: 'v', expires: 'March 5' }, 'expires: expected a date'],
   [{ key: 'a', value: 'v', meta: { a: 1 } }, 'meta.a: expected text'],
+  [{ key: 'a', value: 'v', meta: { a: '1', A: '2' } }, 'meta.A: expected names that differ in more than case'],
   [{ items: [{ key: 'a' }], cursor: null, complete: true }, 'a listing must have a line for each key'],
   [{ keys: ['a'], cursor: null, complete: true }, 'a listing must have a line for each key'],
   [{ key: 'a', type: 'list', operation: {} }, 'type: expected counter, set, map'],

@@ -187,10 +187,16 @@ function storedValueOf(fields: Fields): StoredValue {
   return bytes;
 }
 
+/** Names are stored in lower case, and the client refuses others. */
 function metaOf({ meta }: Fields): Readonly<Record<string, string>> | undefined {
   if (meta === undefined) return undefined;
   const fields = fieldsOf(meta);
-  return Object.fromEntries(Object.keys(fields).map((name) => [name, textOf(fields, name, `meta.${name}`) ?? '']));
+  const texts = new Map<string, string>();
+  for (const name of Object.keys(fields)) {
+    if (texts.has(name.toLowerCase())) throw new Error(`meta.${name}: expected names that differ in more than case`);
+    texts.set(name.toLowerCase(), textOf(fields, name, `meta.${name}`) ?? '');
+  }
+  return Object.fromEntries(texts);
 }
 
 function textOf(fields: Fields, name: string, path = name): string | undefined {
