@@ -103,7 +103,7 @@ function Placement({ placement: { partition, owners, preferenceList }, members }
       </ol>
       {fallbacks.length > 0 && (
         <p class="soft">
-          Fallbacks for unreachable owners: {formatList([...fallbacks.slice(0, FALLBACKS_SHOWN), ...more])}.
+          Fallbacks, for sloppy quorums: {formatList([...fallbacks.slice(0, FALLBACKS_SHOWN), ...more])}.
         </p>
       )}
     </div>

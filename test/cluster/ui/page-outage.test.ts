@@ -85,6 +85,13 @@ describe.skipIf(!hasBrowser)('the page in an outage', () => {
       expect(await button('Create it').count()).toBe(0);
     });
 
+    it('lists the keys that it has, and says that they may be outdated', async () => {
+      await open('keys?bucket=carts');
+      await page.getByText('Keys may be missing or outdated').waitFor();
+      const links = page.getByRole('region', { name: 'Keys' }).getByRole('listitem');
+      await expect.poll(() => links.allTextContents()).toEqual(['ann', 'visits']);
+    });
+
     it('does not read a linearizable key from one node', async () => {
       await open('keys?bucket=names&key=ann');
       await page.getByText('A linearizable key is not read from one node').waitFor();
