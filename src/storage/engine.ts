@@ -238,6 +238,10 @@ export class StorageEngine implements Store, WatchedStore {
     return this.log.lastSequence;
   }
 
+  get flushedSequence(): Sequence {
+    return this.log.flushedThrough;
+  }
+
   durable(sequence: Sequence, level: Durability): Promise<void> {
     invariant(sequence <= this.log.lastSequence, `change ${sequence} has not been made`);
     return this.log.durable(sequence, level);

@@ -47,7 +47,7 @@ export async function recover({ data, config, withoutTokens = false, yes = false
       say('nothing was changed');
       return EXIT.error;
     }
-    const recovery = await left.bootstrap(systemRandom(), access);
+    const recovery = await left.bootstrap(systemRandom(), systemClock.wallMs(), access);
     await print(nextSteps(left, recovery));
     return EXIT.ok;
   } finally {

@@ -6,8 +6,8 @@ import { invariant } from '../invariant.ts';
 /**
  * One incarnation of one member, as the author of writes: `member * 2^32 + incarnation`.
  *
- * The incarnation is the Raft log index of the command that let this start write. So no two incarnations share an
- * actor, and of two actors of a member the larger is the newer. Limits: member 1..2^20-1, incarnation 1..2^32-1.
+ * The metadata group numbers a member's incarnations (`../cluster/incarnations.ts`). No two share an actor, and of two
+ * actors of a member the larger is the newer. Limits: member 1..2^20-1, incarnation 1..2^32-1.
  */
 export type Actor = number & { readonly __actor: unique symbol };
 
@@ -17,7 +17,7 @@ export interface Dot {
   readonly counter: number;
 }
 
-const INCARNATIONS = 2 ** 32;
+export const INCARNATIONS = 2 ** 32;
 const MEMBERS = 2 ** 20;
 
 export function actorOf(member: MemberNumber, incarnation: LogIndex): Actor {

@@ -13,7 +13,7 @@
 
 import { isValidRetirement, mergeRetirements } from '../causality/retirement.ts';
 import { type Epoch, epoch, type LogIndex, type MemberNumber, memberNumber } from '../ids.ts';
-import { invariant, unreachable } from '../invariant.ts';
+import { unreachable } from '../invariant.ts';
 import { isWithin } from '../quorum/quorum-spec.ts';
 import { isPartitionCount } from '../ring/partitioner.ts';
 import type { OwnershipTable } from '../ring/planner.ts';
@@ -51,6 +51,7 @@ import type {
   StageCommand,
   TouchedCommand,
 } from './command.ts';
+import { nextIncarnation } from './incarnations.ts';
 import { foundingConfiguration, laterRaftId, sameConfiguration, stepProblem } from './metadata-configuration.ts';
 import { advanceOwnership, isOwnershipStable, withoutSteps, withStep } from './ownership-change.ts';
 import { type ChangedMembers, isSameChange, mayOwn, withChanges, withStaged } from './staged-changes.ts';
@@ -157,7 +158,7 @@ function create(command: CreateCommand): Applied {
 }
 
 /**
- * Gives a start of a member its incarnation, which is the command's log index, and so unique. The folder must know the
+ * Gives a start of a member its incarnation, which is above all its earlier ones. The folder must know the
  * start that got the previous one: otherwise it is an old copy, which has forgotten writes and votes.
  */
 function newIncarnation(state: ClusterState, command: IncarnationCommand, index: LogIndex): Applied {
@@ -177,17 +178,18 @@ function newIncarnation(state: ClusterState, command: IncarnationCommand, index:
     const detail = `the latest grant of ${member.id} went to a start that this data folder does not know`;
     return rejected(state, 'restored', detail);
   }
-  invariant(index > member.grant, 'grants ascend');
+  const incarnation = nextIncarnation(member, index, command.time);
   const starts = [...member.starts, command.start].slice(-STARTS_KEPT);
   const { store, protocol } = command;
   const { host, http, rpc } = command.addresses;
   const isMoved = host !== member.host || http !== member.http || rpc !== member.rpc;
-  const granted = withMember(state, { ...member, host, http, rpc, store, grant: index, starts, protocol });
+  const granted = withMember(state, { ...member, host, http, rpc, store, ...incarnation, starts, protocol });
   const next = isMoved ? { ...granted, epoch: nextEpoch(state) } : granted;
-  return { state: advanceOwnership(next), result: { kind: 'granted', grant: index, previousStart } };
+  return { state: advanceOwnership(next), result: { kind: 'granted', grant: incarnation.grant, previousStart } };
 }
 
-function readmit(state: ClusterState, { member: id, replaces, store }: ReadmitCommand, index: LogIndex): Applied {
+function readmit(state: ClusterState, command: ReadmitCommand, index: LogIndex): Applied {
+  const { member: id, replaces, store, lostEpoch = 0 } = command;
   const member = state.members.find((other) => other.id === id);
   if (member === undefined) return rejected(state, 'unknown-member', `${id} is not a member`);
   if (member.state === 'down') return rejected(state, 'removed', `${id} was removed as lost by an operator`);
@@ -197,7 +199,8 @@ function readmit(state: ClusterState, { member: id, replaces, store }: ReadmitCo
   }
   const isFirst = member.store === '' && replaces === '';
   if (isFirst) return done(withMember(state, { ...member, store }));
-  const next = withoutSteps(state, member.number);
+  const later = lostEpoch < state.epoch ? state : { ...state, epoch: epoch(lostEpoch + 1) };
+  const next = withoutSteps(later, member.number);
   return done(withMember(next, { ...member, store, starts: [], raft: laterRaftId(index) }));
 }
 

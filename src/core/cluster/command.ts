@@ -82,6 +82,8 @@ export interface IncarnationCommand {
   readonly attempts: readonly string[];
   readonly addresses: Addresses;
   readonly protocol: number;
+  /** Seconds since 1970. The leader adds it, once its folder has format 9. */
+  readonly time?: number;
 }
 
 /**
@@ -98,6 +100,8 @@ export interface ReadmitCommand {
    * incarnation.
    */
   readonly replaces: string;
+  /** The epoch of a history that the member has given up. The next epoch is later, so that it replaces that one. */
+  readonly lostEpoch?: number;
   readonly store: string;
 }
 

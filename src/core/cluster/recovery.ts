@@ -3,8 +3,8 @@
  * its data folder.
  *
  * The folder may lack the end of the lost log, which may have given incarnations, epochs and Raft ids that nobody left
- * knows. None of them may be given again, or two writes could get the same dot (rule unique-dots). All of them are log
- * indexes or lower numbers. So the new log starts far above any index that the lost one can have reached, and no other
+ * knows. None of them may be given again, or two writes could get the same dot (rule unique-dots). They all grow with
+ * the log. So the new log starts far above any of these numbers that the lost one can have reached, and no other
  * code has to know about recoveries.
  *
  * Laws, for a state that was recovered with a number from {@link newRecoveryId}:
@@ -26,7 +26,7 @@ import { foundingConfiguration, laterRaftId } from './metadata-configuration.ts'
 import { advanceOwnership } from './ownership-change.ts';
 
 /** Log indexes end at 2^32. Each recovery gets a block of this many, and may continue into the blocks after it. */
-const BLOCK = 2 ** 16;
+export const RECOVERY_BLOCK = 2 ** 16;
 const BLOCKS = 2 ** 16;
 /** Blocks that stay free for the entries of the lost group that the folder lacks. */
 const BLOCKS_BETWEEN = 16;
@@ -36,16 +36,17 @@ const RANDOM_RANGE = 2 ** 32;
 
 /**
  * Draws a recovery number, larger than all before. It consists of the block in which the new log starts and a random
- * part, which distinguishes concurrent recoveries. Undefined if no block is left. `random` is uniform in [0, 1).
+ * part, which distinguishes concurrent recoveries. Undefined if no block is left. `last`: the highest index or
+ * incarnation so far. `random` is uniform in [0, 1).
  */
 export function newRecoveryId(last: LogIndex, random: () => number): number | undefined {
-  const first = Math.floor(last / BLOCK) + 1 + BLOCKS_BETWEEN;
+  const first = Math.floor(last / RECOVERY_BLOCK) + 1 + BLOCKS_BETWEEN;
   if (first >= BLOCKS) return undefined;
   const block = first + Math.floor(random() * (BLOCKS - first) * SHARE);
   return block * RANDOM_RANGE + Math.floor(random() * RANDOM_RANGE);
 }
 
-const firstIndexOf = (recovery: number): number => Math.floor(recovery / RANDOM_RANGE) * BLOCK;
+const firstIndexOf = (recovery: number): number => Math.floor(recovery / RANDOM_RANGE) * RECOVERY_BLOCK;
 
 /**
  * Returns the state that the new group starts from, and `at`, its position in the log. At first the founder, `self`, is
@@ -56,6 +57,7 @@ export function recoveredState(
   self: NodeId,
   store: string,
   recovery: number,
+  lastTerm = 0,
 ): { readonly state: ClusterState; readonly at: EntryId } {
   const first = firstIndexOf(recovery);
   invariant(first > 0 && first > before.epoch, 'a recovery begins above all that was');
@@ -77,6 +79,6 @@ export function recoveredState(
   return {
     state: advanceOwnership(withoutPurges(state)),
     // The indexes before this one are taken: the members' Raft ids were made of them.
-    at: { index: logIndex(first + members.length), term: term(first) },
+    at: { index: logIndex(first + members.length), term: term(lastTerm + first) },
   };
 }

@@ -178,6 +178,11 @@ export class RaftNode {
     return this.raft.log.compact(index, this.raft.configuration, data, keepEntries);
   }
 
+  /** Undefined if the entry is compacted or does not exist yet. */
+  termAt(index: LogIndex): Term | undefined {
+    return this.raft.log.termAt(index);
+  }
+
   unapplied(): readonly Entry[] {
     return this.raft.log.unapplied;
   }

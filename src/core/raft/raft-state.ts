@@ -27,6 +27,8 @@ export interface RaftConfig {
   readonly uncommittedBytesMax: number;
   /** The limit of unconfirmed reads, at a leader and at a follower. */
   readonly pendingReadsMax: number;
+  /** How many terms this server skips at its first campaign. Raft needs only that terms ascend. Default: none. */
+  readonly skippedTerms?: number;
 }
 
 /**
@@ -42,6 +44,7 @@ export class RaftState {
   configuration: Configuration;
   role: 'follower' | 'pre-candidate' | 'candidate' | 'leader' = 'follower';
   term: Term;
+  private hasCampaigned = false;
   vote: RaftId | undefined;
   leader: RaftId | undefined;
   /** The replies to this node's current campaign: whether each voter has granted its vote. */
@@ -139,7 +142,8 @@ export class RaftState {
 
   becomeCandidate(): void {
     invariant(this.role === 'pre-candidate', 'an election follows a pre-vote');
-    this.reset(term(this.term + 1));
+    this.reset(term(this.term + 1 + (this.hasCampaigned ? 0 : (this.config.skippedTerms ?? 0))));
+    this.hasCampaigned = true;
     this.role = 'candidate';
     this.castVote(this.id);
   }

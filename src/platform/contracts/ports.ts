@@ -290,6 +290,8 @@ export interface Store {
 
   /** The sequence of the last change; 0 before the first. */
   readonly lastSequence: Sequence;
+  /** All changes up to this one survive a power cut. */
+  readonly flushedSequence: Sequence;
   /** Resolves once all changes up to `sequence` are durable at `level`. Errors: storage-failed. */
   durable(sequence: Sequence, level: Durability): Promise<void>;
   /** Backpressure: too many changes wait for the disk, so writes must be rejected until it has caught up. */

@@ -12,7 +12,7 @@
  * `hlc` is the sender's hybrid logical clock timestamp.
  * `nonce` belongs to one run of the caller's process, `id` to one call of that run. A request carries the time that
  * remains, rounded down, since clocks differ. `deadlineMs` is on the receiver's monotonic clock, for messages that must
- * not take effect late. `upgraded` wraps every message of a node whose data folder has format 6, 7 or 8.
+ * not take effect late. `upgraded` wraps every message of a node whose data folder has format 6 or later.
  */
 
 import type { ByteReader, ByteWriter } from '../../core/bytes.ts';
@@ -20,7 +20,7 @@ import { ERROR_CODES, type PeerError, SUBCODES } from '../contracts/errors.ts';
 
 export const ENVELOPE = { notice: 0, request: 1, reply: 2, failure: 3, due: 4 } as const;
 
-const MARKED_FORMATS = { least: 6, latest: 8 } as const;
+const MARKED_FORMATS = { least: 6, latest: 9 } as const;
 
 /** Announces the format of the sender's data folder, if that has a mark. */
 export function writeFormatMark(writer: ByteWriter, format: number): ByteWriter {

@@ -15,4 +15,4 @@ export const RELEASE_MIN = '0.13.0';
  * The latest folder format, and the first of the supported versions and releases that reads it. A node with that format
  * rejects earlier ones. This changes nothing unless the previous release cannot read the format.
  */
-export const LATEST_FORMAT_FROM = { format: 8, least: PROTOCOL_VERSION_MIN, release: RELEASE_MIN } as const;
+export const LATEST_FORMAT_FROM = { format: 9, least: 25, release: '0.14.0' } as const;

@@ -11,12 +11,13 @@ import { PeerClocks, SKEW_MS_MAX } from './failure-detection/peer-clocks.ts';
 import { Vitals } from './failure-detection/vitals.ts';
 import { CatchUp } from './joining/catch-up.ts';
 import type { DataFolder } from './joining/data-folder.ts';
+import { FlushedLogs } from './joining/flushed-logs.ts';
 import type { Incarnation } from './joining/incarnation.ts';
 import type { JoinProblem } from './joining/join-cluster.ts';
 import { leaderAdvice } from './joining/lost-folders.ts';
 import type { UpgradeObstacle } from './joining/skipped-release.ts';
 import { MembershipView } from './membership-view.ts';
-import { Peers, withConfigAddresses } from './peers.ts';
+import { Peers } from './peers.ts';
 import { PropertySync } from './property-sync.ts';
 import { Proposals } from './proposals.ts';
 import { GroupMembership, type MembershipOptions } from './raft-group/group-membership.ts';
@@ -59,6 +60,7 @@ export class Membership {
   readonly proposals: Proposals;
   private readonly groupMembership: GroupMembership;
   private readonly peers: Peers;
+  private readonly flushedLogs: FlushedLogs;
   private readonly compactionTurns: CompactionTurns;
   private heartbeats: Heartbeats | undefined;
   private isStopped = false;
@@ -66,6 +68,8 @@ export class Membership {
   private isClockRight = true;
   isDraining = false;
   private current: MembershipView | undefined;
+  /** The state of the current view, as the metadata group has it. */
+  private recorded: ClusterState | undefined;
   /** Peers whose data folders belong to another cluster than this node's. */
   private readonly foreignPeers = new Set<NodeId>();
   /** Peers that run, but with a release that is incompatible with this one. */
@@ -77,7 +81,8 @@ export class Membership {
   constructor(private readonly options: MembershipOptions) {
     this.catchUp = new CatchUp(options.store);
     this.servingState = new ServingState(this.catchUp);
-    this.peers = new Peers(options);
+    this.peers = new Peers({ ...options, onAddresses: () => this.updateView() });
+    this.flushedLogs = new FlushedLogs(options.store, () => this.metadata?.id);
     this.peerClocks = new PeerClocks(options.clock);
     this.pauseDetector = new PauseDetector(options.clock);
     this.vitals = new Vitals({
@@ -110,6 +115,8 @@ export class Membership {
       ...options,
       catchUp: this.catchUp,
       peers: this.peers,
+      flushedLogs: this.flushedLogs,
+      nowMs: () => this.peerClocks.nowMs(),
       onState: (state) => this.onState(state),
       onIncarnation: (incarnation) => this.onIncarnation(incarnation),
       effectiveAt: () => this.proposals.effectiveAt(),
@@ -292,6 +299,7 @@ export class Membership {
       pauseDetector: this.pauseDetector,
       peerClocks: this.peerClocks,
       vitals: this.vitals,
+      flushedLogs: this.flushedLogs,
       properties: this.properties,
       peers: () => this.peers.ids,
       condition: () => (this.current === undefined ? undefined : this.condition),
@@ -395,7 +403,7 @@ export class Membership {
   }
 
   private onState(recorded: ClusterState): void {
-    const state = withConfigAddresses(this.options.config.nodes, recorded);
+    const state = this.peers.withUsableAddresses(recorded);
     // A node that rejoins receives all states from the beginning: the current one stays until a later one arrives.
     if (this.current !== undefined && state.epoch < this.current.epoch) return;
     if (this.current?.epoch !== state.epoch) {
@@ -404,7 +412,7 @@ export class Membership {
       // A node that joins replays old states, which may lack members that it knows from its introduction. It must stay
       // connected to these, so states from before its admission are skipped.
       if (isCurrent || state.members.some(({ id }) => id === this.options.self))
-        this.peers.setMembers(state.members, { isCurrent });
+        this.peers.setMembers(recorded.members, { isCurrent });
       if (isCurrent) this.peerClocks.keepOnly(state.members);
     }
     const isFirst = this.current === undefined;
@@ -412,10 +420,15 @@ export class Membership {
     const zone = state.members.find(({ id }) => id === this.options.self)?.zone;
     const others = state.members.filter(({ id }) => id !== this.options.self);
     this.detector.peerLateness.setPeers(others.map((member) => ({ id: member.id, isDistant: member.zone !== zone })));
+    this.recorded = recorded;
     this.setView(state);
     for (const [waiting, epoch] of this.epochWaiters) if (epoch <= state.epoch) waiting();
     void this.proposals.reportSelf();
     if (isFirst) this.heartbeats?.beat();
+  }
+
+  private updateView(): void {
+    if (this.recorded !== undefined) this.setView(this.peers.withUsableAddresses(this.recorded));
   }
 
   private setView(state: ClusterState): void {

@@ -1,24 +1,28 @@
-import type { Addresses, ClusterState } from '../../core/cluster/cluster-state.ts';
+import type { Addresses, ClusterState, Member } from '../../core/cluster/cluster-state.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { ClusterConfig } from '../../platform/config/cluster-config.ts';
 import {
   type Clock,
   type Diagnosis,
   isSameAddress,
+  type Logger,
   type PeerAddress,
+  type Store,
   sleep,
   type Transport,
 } from '../../platform/contracts/ports.ts';
+import { addressesOf, FormerAddresses, type KnownNode, type NodeAddress } from './former-addresses.ts';
 
 export interface PeersDeps {
   readonly self: NodeId;
   readonly config: Pick<ClusterConfig, 'nodes' | 'join'>;
   readonly transport: Pick<Transport, 'setPeers' | 'identify' | 'diagnose'>;
   readonly clock: Clock;
+  readonly store: Pick<Store, 'meta' | 'applyMeta'>;
+  readonly logger: Logger;
+  /** Called when {@link Peers.withUsableAddresses} may give another result. */
+  readonly onAddresses: () => void;
 }
-
-/** Legacy: records of release 0.1.0 have no addresses. Goes with legacy-folder.ts. */
-export type KnownNode = { readonly id: NodeId } & Partial<Addresses>;
 
 type RpcAddress = Pick<Addresses, 'host' | 'rpc'>;
 
@@ -28,8 +32,8 @@ const SEARCH_MS = 1000;
  * The nodes to which this one keeps connections, and their addresses.
  *
  * The addresses come from the cluster state. cluster.yaml has only the seeds: its nodes are tried, and the nodes that
- * respond at the addresses under `join`. The addresses of the file are tried after the recorded ones, so all nodes may
- * move together.
+ * respond at the addresses under `join`. The addresses of the file are tried after the recorded ones. If the file has
+ * none of the recorded ones, they are not tried at all ({@link FormerAddresses}).
  */
 export class Peers {
   private members: readonly KnownNode[] = [];
@@ -39,8 +43,17 @@ export class Peers {
   private readonly ownReports = new Map<NodeId, RpcAddress>();
   private readonly connections = new Set<NodeId>();
   private addresses: ReadonlyMap<NodeId, readonly PeerAddress[]> = new Map();
+  private readonly former: FormerAddresses;
 
-  constructor(private readonly deps: PeersDeps) {}
+  constructor(private readonly deps: PeersDeps) {
+    this.former = new FormerAddresses(deps);
+  }
+
+  /** Call it first, with the members as the data folder has them. */
+  start(members: readonly KnownNode[]): void {
+    this.former.noticeMove(this.deps.self, this.deps.config, members);
+    this.setMembers(members, { isCurrent: false });
+  }
 
   get ids(): readonly NodeId[] {
     return [...this.addresses.keys()];
@@ -65,11 +78,52 @@ export class Peers {
   noteAddress(node: NodeId, { host, rpc }: RpcAddress): void {
     if (!this.addresses.has(node)) return;
     this.ownReports.set(node, { host, rpc });
+    this.useAgain([{ id: node, host, rpc }]);
     this.update();
   }
 
-  reportedAddresses(): readonly ({ readonly id: NodeId } & RpcAddress)[] {
+  reportedAddresses(): readonly NodeAddress[] {
     return Array.from(this.ownReports, ([id, where]) => ({ id, ...where }));
+  }
+
+  recordedAddresses(): readonly NodeAddress[] {
+    return addressesOf(this.members).filter((one) => !this.former.has(one));
+  }
+
+  get formerAddresses(): readonly NodeAddress[] {
+    return this.former.all;
+  }
+
+  /** For a node that joins: the cluster has moved away from these addresses, or was cloned there. */
+  avoid(addresses: readonly NodeAddress[]): void {
+    if (this.former.add(addresses)) this.onFormerAddresses();
+  }
+
+  /** A node of this cluster uses these addresses. */
+  useAgain(addresses: readonly NodeAddress[]): void {
+    if (this.former.remove(addresses)) this.onFormerAddresses();
+  }
+
+  private onFormerAddresses(): void {
+    this.update();
+    this.deps.onAddresses();
+  }
+
+  /**
+   * The state as clients may see it. A member that has not started since the cluster was restored, moved or cloned has
+   * the addresses of cluster.yaml, or none.
+   */
+  withUsableAddresses(state: ClusterState): ClusterState {
+    const isUsable = (member: Member): boolean => member.host !== '' && !this.former.has(member);
+    if (state.members.every(isUsable)) return state;
+    const members = state.members.map((member) => {
+      if (isUsable(member)) return member;
+      const { host = '', http = 0, rpc = 0 } = this.deps.config.nodes.find(({ id }) => id === member.id) ?? {};
+      if (host === member.host && rpc === member.rpc) return member;
+      const { announced: _, sharedPort: __, ...unannounced } = member;
+      return { ...unannounced, host, http, rpc };
+    });
+    return { ...state, members };
   }
 
   /** Whether a node that this one searches for is connected. Newcomers without a cluster do not count. */
@@ -121,7 +175,9 @@ export class Peers {
       if (id === self || known.some((one) => isSameAddress(one, address))) return;
       addresses.set(id, [...known, address]);
     };
-    for (const { id, host, rpc } of this.members) if (host && rpc) add(id, host, rpc);
+    // A member without a usable address stays a peer: it names its address when it connects.
+    for (const { id } of addressesOf(this.members)) if (id !== self) addresses.set(id, []);
+    for (const { id, host, rpc } of this.recordedAddresses()) add(id, host, rpc);
     const members = new Set(this.members.map(({ id }) => id));
     const isWanted = (id: NodeId): boolean => !this.isCurrent || members.has(id);
     for (const [id, { host, rpc }] of this.ownReports) add(id, host, rpc);
@@ -131,14 +187,4 @@ export class Peers {
     this.addresses = addresses;
     transport.setPeers(addresses);
   }
-}
-
-/** Adds addresses from cluster.yaml for members that have not started since the cluster was restored. */
-export function withConfigAddresses(nodes: ClusterConfig['nodes'], state: ClusterState): ClusterState {
-  if (state.members.every(({ host }) => host !== '')) return state;
-  const members = state.members.map((member) => {
-    const listed = member.host === '' ? nodes.find(({ id }) => id === member.id) : undefined;
-    return listed === undefined ? member : { ...member, host: listed.host, http: listed.http, rpc: listed.rpc };
-  });
-  return { ...state, members };
 }

@@ -1,5 +1,6 @@
 import { RECOVERIES_KEPT } from '../../core/cluster/cluster-identity.ts';
 import type { ClusterState } from '../../core/cluster/cluster-state.ts';
+import { highestIncarnation, secondsOf } from '../../core/cluster/incarnations.ts';
 import { newRecoveryId, recoveredState } from '../../core/cluster/recovery.ts';
 import { type EntryId, foundingState } from '../../core/raft/types.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
@@ -43,15 +44,17 @@ export class SurvivingFolder {
    *
    * Errors: FatalError when the cluster's log indexes are used up.
    */
-  async bootstrap(random: Random, access = this.state.access): Promise<number> {
+  async bootstrap(random: Random, wallMs: number, access = this.state.access): Promise<number> {
     const { identity, last, store } = this;
     const before = { ...this.state, access };
-    const recovery = newRecoveryId(last.index, () => random.next());
+    const recovery = newRecoveryId(highestIncarnation(before.members, last.index, secondsOf(wallMs)), () =>
+      random.next(),
+    );
     if (recovery === undefined)
       throw new FatalError('this cluster cannot be recovered any more: its log indexes are used up');
     const recoveries = [...(identity.recoveries ?? []), recovery].slice(-RECOVERIES_KEPT);
     const renewed = newIdentity({ ...identity, clusterId: before.clusterId }, random, { recoveries });
-    const { state, at } = recoveredState(before, identity.node, renewed.identity.store, recovery);
+    const { state, at } = recoveredState(before, identity.node, renewed.identity.store, recovery, last.term);
     const raft = foundingState({ ...state.metadata, outgoing: [] }, encodeState(state), at);
     const sequence = this.storage.create(raft, [
       ...renewed.changes,

@@ -33,7 +33,9 @@ async function recover(id: string, access?: ClusterAccess): Promise<number> {
   const store = await cluster.settle(
     openStore({ log, state, clock: cluster.clock, logger: quiet, checksum32, failed }),
   );
-  const recovery = await cluster.settle(new SurvivingFolder(store).bootstrap(systemRandom(), access));
+  const recovery = await cluster.settle(
+    new SurvivingFolder(store).bootstrap(systemRandom(), cluster.clock.wallMs(), access),
+  );
   await cluster.settle(store.close());
   disk.cutPower(() => 0);
   return recovery;

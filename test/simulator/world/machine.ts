@@ -251,7 +251,7 @@ export class Machine {
     try {
       const options = { ...this.disk.devices(life), clock, logger: this.logger(), checksum32, failed: () => {} };
       const store = await openStore(options);
-      await new SurvivingFolder(store).bootstrap(this.random());
+      await new SurvivingFolder(store).bootstrap(this.random(), clock.wallMs());
       await store.close();
     } finally {
       life.end();

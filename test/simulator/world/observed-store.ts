@@ -238,6 +238,10 @@ export class ObservedStore implements Store {
     return this.inner.watch(partition, changed);
   }
 
+  get flushedSequence(): Sequence {
+    return this.inner.flushedSequence;
+  }
+
   get lastSequence(): Sequence {
     return this.inner.lastSequence;
   }

@@ -17,6 +17,8 @@ export interface HeartbeatDeps {
   readonly peerClocks: PeerClocks;
   /** Default: heartbeats carry no reports. */
   readonly vitals?: Vitals;
+  /** How far this node has flushed its log, and who is told that of its peers. It needs `vitals`. Default: none. */
+  readonly flushedLogs?: { write(out: ByteWriter): void; read(body: ByteReader, from: NodeId): void };
   /** The epoch of this node's bucket properties, and who is told those of its peers. Default: none. */
   readonly properties?: { readonly epoch: number; onHeartbeat(from: NodeId, epoch: number): void };
   readonly peers: () => readonly NodeId[];
@@ -47,6 +49,7 @@ const FLAGS = [
  *
  * ```
  * [u8 flags 0-7][u32 further flags][epoch][wall clock in ms][monotonic clock in ms][slowWritesMs][unheardMs][vitals]
+ * [Raft id][the log's sequence at the start][the flushed one]
  * ```
  *
  * All nodes send heartbeats when the metadata group's leader does. So a node wakes up once for those of all others, not
@@ -97,6 +100,7 @@ export class Heartbeats {
         .raw(head)
         .varint(Math.ceil(detector.unheardMs(peer, nowMs)));
       append?.(this.out, peer);
+      this.deps.flushedLogs?.write(this.out);
       calls.notify(peer, HEARTBEAT, this.out.view());
     }
   }
@@ -126,6 +130,7 @@ export class Heartbeats {
       unheardMs,
     });
     const roundTripMs = vitals?.read(body, from, sentMs, nowMs);
+    this.deps.flushedLogs?.read(body, from);
     if (roundTripMs !== undefined) detector.sentAfter(from, nowMs - Math.max(0, roundTripMs));
     // A node that has left the cluster may still run.
     if (peers().includes(from)) peerClocks.heard(from, wallMs, roundTripMs);

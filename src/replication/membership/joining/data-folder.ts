@@ -1,6 +1,7 @@
 import { pack } from 'msgpackr';
 import type { ClusterIdentity } from '../../../core/cluster/cluster-identity.ts';
 import type { Addresses, ClusterState, Member } from '../../../core/cluster/cluster-state.ts';
+import { membersBefore } from '../../../core/cluster/member-status.ts';
 import type { LogIndex, MemberNumber, NodeId } from '../../../core/ids.ts';
 import { FatalError } from '../../../platform/contracts/errors.ts';
 import type { MetaChange, Random, Store } from '../../../platform/contracts/ports.ts';
@@ -13,12 +14,17 @@ import { upgradeObstacle } from './skipped-release.ts';
 const FORMAT = { format: 5, readFrom: '0.6.0' } as const;
 /** The format of a folder whose node may write: see {@link DataFolder.raiseFormat}. */
 const WRITABLE_FORMAT = { format: 8, readFrom: '0.11.0' } as const;
-/** The formats that messages announce. A node of the previous release keeps 6 or 7 until it may write. */
+/** The format of a folder once all members have started with the release that reads it. */
+const LATEST_FORMAT = { format: LATEST_FORMAT_FROM.format, readFrom: LATEST_FORMAT_FROM.release } as const;
+/** The formats that messages announce. */
 const ANNOUNCED_FORMATS = [
   { format: 6, readFrom: '0.8.0' },
   { format: 7, readFrom: '0.10.0' },
   WRITABLE_FORMAT,
+  LATEST_FORMAT,
 ] as const;
+/** From this format on, incarnations and Raft terms depend on the time. */
+export const FIRST_WITH_TIMES = 9;
 /** Legacy: earlier formats store tombstones with values. Can go when folders before format 4 need not open. */
 const FIRST_WITH_TOMBSTONES_APART = 4;
 
@@ -149,13 +155,14 @@ export class DataFolder {
 
   /**
    * Upgrades the folder if this node may write in this state. Until then, a node that has skipped a release can
-   * return to its earlier one, with its folder as it was.
+   * return to its earlier one, with its folder as it was. The latest format waits for the last member, so that each
+   * node can be downgraded until then.
    */
   raiseFormat(state: ClusterState): void {
-    if (this.hasFormat(WRITABLE_FORMAT.format)) return;
+    if (this.hasFormat(LATEST_FORMAT.format)) return;
     const own = state.members.find(({ number }) => number === this.number);
     if (own === undefined || own.protocol < PROTOCOL_VERSION || upgradeObstacle(state) !== undefined) return;
-    this.upgrade(WRITABLE_FORMAT);
+    this.upgrade(membersBefore(state, LATEST_FORMAT_FROM.least).length === 0 ? LATEST_FORMAT : WRITABLE_FORMAT);
   }
 
   /** Call it before a message of an upgraded node is read. A folder without a cluster gets no data, and stays free. */

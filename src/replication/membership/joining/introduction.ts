@@ -22,8 +22,10 @@ import type { Logger } from '../../../platform/contracts/ports.ts';
 import { unpackAs } from '../../../platform/encoding/message-pack.ts';
 import type { RequestHandler } from '../../../platform/rpc/incoming.ts';
 import { defineMethod } from '../../../platform/rpc/method.ts';
+import { nodeAddress } from '../former-addresses.ts';
+import type { Peers } from '../peers.ts';
 import type { MetadataGroup } from '../raft-group/metadata-group.ts';
-import type { DataFolder, RaftMember } from './data-folder.ts';
+import { type DataFolder, FIRST_WITH_TIMES, type RaftMember } from './data-folder.ts';
 import { type LostFolders, leaderAdvice } from './lost-folders.ts';
 
 export const INTRODUCE = defineMethod('introduce', 3);
@@ -45,6 +47,8 @@ const introduction = z.object({
   file: z.string(),
   /** The folder by which the cluster knows the node. The node asks to be readmitted with `store` instead. */
   replaces: z.string().max(256).optional(),
+  /** With `replaces`: see `ReadmitCommand`. */
+  lostEpoch: z.int().min(1).optional(),
   /** Its member number, if the data folder has been a member's. */
   number: number.optional(),
   /** What the cluster has to know of the node to admit it. */
@@ -52,6 +56,9 @@ const introduction = z.object({
 });
 
 const member = z.object({ id, number, raft: z.int().min(1).transform(raftId), store: z.string() });
+
+/** The recorded addresses that the replying node does not use. */
+const formerAddresses = z.array(nodeAddress).readonly().default([]);
 
 export const introductionReply = z.discriminatedUnion('kind', [
   z.object({
@@ -74,6 +81,7 @@ export const introductionReply = z.discriminatedUnion('kind', [
     partitions: z.int().min(1),
     /** The current members. Those of a restored cluster have no addresses before their first start. */
     founders: z.array(z.union([member.extend(addresses.shape), member])).readonly(),
+    formerAddresses,
   }),
   z.object({
     kind: z.literal('waiting'),
@@ -81,6 +89,7 @@ export const introductionReply = z.discriminatedUnion('kind', [
     obstacle: z.string().optional(),
     /** The members that have an address, including the replying node. Any of them may be queried from now on. */
     members: z.array(addresses.extend({ id })).readonly(),
+    formerAddresses,
   }),
   z.object({ kind: z.literal('gone') }),
   /** There is a cluster, but no leader: retry. `why` and `action` are for an operator. */
@@ -98,6 +107,7 @@ export interface IntroductionHandlerDeps {
   /** See `MembershipOptions`. */
   readonly mustJoin?: boolean | undefined;
   readonly folder: DataFolder;
+  readonly peers: Pick<Peers, 'formerAddresses'>;
   readonly logger: Logger;
   readonly lostFolders: LostFolders;
   readonly group: () => MetadataGroup | undefined;
@@ -158,14 +168,15 @@ async function replyToMember(
   from: NodeId,
   theirs: Introduction,
   group: MetadataGroup,
-  { folder, logger }: IntroductionHandlerDeps,
+  { folder, logger, peers }: IntroductionHandlerDeps,
 ): Promise<IntroductionReply> {
   const known = (): string => membersIn(group.currentState, folder).find((one) => one.id === from)?.store ?? '';
-  const { store, replaces = known() === '' ? '' : undefined } = theirs;
+  const { store, lostEpoch, replaces = known() === '' ? '' : undefined } = theirs;
   if (replaces !== undefined) {
     if (replaces === '') logger.info({ member: from, store }, 'a member connects with its first data folder');
     else logger.warn({ member: from, lost: replaces, store }, 'a member comes back with another data folder');
-    await group.propose({ kind: 'readmit', member: from, replaces, store }, PROPOSE_MS);
+    const lost = lostEpoch !== undefined && folder.hasFormat(FIRST_WITH_TIMES) && { lostEpoch };
+    await group.propose({ kind: 'readmit', member: from, replaces, store, ...lost }, PROPOSE_MS);
   }
   const { clusterId, recoveries } = folder.clusterIdentity;
   const state = group.currentState;
@@ -178,6 +189,7 @@ async function replyToMember(
     recoveries,
     partitions: state.ownership.length,
     founders: membersIn(state, folder),
+    formerAddresses: peers.formerAddresses,
   };
 }
 
@@ -186,12 +198,13 @@ async function addToWaiting(
   from: NodeId,
   { node, store }: Introduction,
   group: MetadataGroup,
-  { logger }: IntroductionHandlerDeps,
+  { logger, peers }: IntroductionHandlerDeps,
 ): Promise<IntroductionReply> {
   const { members = [], waiting = [] } = group.currentState ?? {};
   const reply = {
     kind: 'waiting' as const,
     members: members.filter(({ host }) => host !== '').map(({ id, host, http, rpc }) => ({ id, host, http, rpc })),
+    formerAddresses: peers.formerAddresses,
   };
   if (members.some((one) => one.id === from))
     return {

@@ -2,7 +2,7 @@ import { pack } from 'msgpackr';
 import { z } from 'zod';
 import { DecodeError } from '../../../core/bytes.ts';
 import { isGone } from '../../../core/cluster/member-status.ts';
-import { logIndex, memberNumber, type NodeId, nodeId } from '../../../core/ids.ts';
+import { logIndex, memberNumber, type NodeId } from '../../../core/ids.ts';
 import { invariant } from '../../../core/invariant.ts';
 import { raftId } from '../../../core/raft/types.ts';
 import { FatalError } from '../../../platform/contracts/errors.ts';
@@ -10,7 +10,7 @@ import { sleep } from '../../../platform/contracts/ports.ts';
 import { unpackAs } from '../../../platform/encoding/message-pack.ts';
 import type { RequestHandler } from '../../../platform/rpc/incoming.ts';
 import { defineMethod } from '../../../platform/rpc/method.ts';
-import type { Peers } from '../peers.ts';
+import { nodeAddress } from '../former-addresses.ts';
 import type { MetadataGroup } from '../raft-group/metadata-group.ts';
 import type { JoinDeps } from './join-cluster.ts';
 
@@ -25,8 +25,11 @@ const POLL_MS = 500;
 /** A node with an incarnation polls only after this time without a leader. */
 const SILENCE_MS = 3000;
 
-const address = z.object({ host: z.string().min(1).max(256), rpc: z.int().min(1).max(65_535) });
-const requestSchema = address.extend({ number: z.int().min(1).transform(memberNumber) });
+const requestSchema = nodeAddress.omit({ id: true }).extend({
+  number: z.int().min(1).transform(memberNumber),
+  /** The sender's Raft id, and where its write-ahead log ended at its start. */
+  log: z.object({ raft: z.int().transform(raftId), openedAt: z.int() }).optional(),
+});
 
 const replySchema = z.object({
   /** Empty if no start of the node is known. */
@@ -37,7 +40,11 @@ const replySchema = z.object({
   /** Whether the node is not a member any more, and never will be with this folder. */
   isGone: z.boolean(),
   /** Gossip: addresses that other nodes have reported for themselves, which the cluster state may lack. */
-  whereabouts: z.array(address.extend({ id: z.string().transform(nodeId) })).readonly(),
+  whereabouts: z.array(nodeAddress).readonly(),
+  /** The recorded addresses that the peer uses. Legacy: 0.13.0 omits them, and uses all. */
+  recorded: z.array(nodeAddress).readonly().optional(),
+  /** Whether the peer has seen the node flush more than its folder has. */
+  isBehind: z.boolean().default(false),
 });
 type LatestStartReply = z.infer<typeof replySchema>;
 
@@ -47,6 +54,8 @@ const NOTHING_KNOWN: LatestStartReply = {
   raft: raftId(0),
   isGone: false,
   whereabouts: [],
+  recorded: [],
+  isBehind: false,
 };
 
 /**
@@ -58,6 +67,8 @@ const NOTHING_KNOWN: LatestStartReply = {
  * new address of only one.
  */
 export class StaleFolderCheck {
+  private readonly replied = new Set<NodeId>();
+
   constructor(
     private readonly deps: JoinDeps,
     private readonly group: MetadataGroup,
@@ -70,14 +81,10 @@ export class StaleFolderCheck {
   async isLatest(): Promise<boolean> {
     const { clock } = this.deps;
     const endMs = clock.monotonicMs() + WAIT_MS;
-    const replied = new Set<NodeId>();
-    const silent = (): readonly NodeId[] => this.witnesses.filter((id) => !replied.has(id));
-    while (silent().length > 0 && !this.group.isStopped && clock.monotonicMs() < endMs) {
-      const queried = silent();
-      const replies = await this.query(queried, endMs - clock.monotonicMs());
+    while (this.silent.length > 0 && !this.group.isStopped && clock.monotonicMs() < endMs) {
+      const replies = await this.query(this.silent, endMs - clock.monotonicMs());
       if (replies.some((known) => this.isLater(known))) return false;
-      for (const [i, id] of queried.entries()) if (replies[i] !== undefined) replied.add(id);
-      if (silent().length > 0) await sleep(clock, RETRY_MS);
+      if (this.silent.length > 0) await sleep(clock, RETRY_MS);
     }
     return true;
   }
@@ -112,6 +119,22 @@ export class StaleFolderCheck {
     }
   }
 
+  /**
+   * Asks the peers that were silent at the start, once they are connected: any of them may be the only one that has
+   * seen this node flush more than its folder has. Errors: FatalError (2) if the node has left the cluster.
+   */
+  async askSilentPeers(onBehind: () => void): Promise<void> {
+    while (await this.nextPoll(() => this.silent.length === 0)) {
+      const connected = this.silent.filter((id) => this.deps.peers.isConnectedTo(id));
+      const replies = await this.query(connected, WAIT_MS);
+      if (replies.some((known) => known?.isBehind) && !this.group.isStopped) return onBehind();
+    }
+  }
+
+  private get silent(): readonly NodeId[] {
+    return this.witnesses.filter((id) => !this.replied.has(id));
+  }
+
   /** The nodes to ask. An old folder may know none of the present members, which connect as guests. */
   private get witnesses(): readonly NodeId[] {
     const { ids, guests } = this.deps.peers;
@@ -125,9 +148,9 @@ export class StaleFolderCheck {
   }
 
   /** Whether the peer knows a later folder of this node. A lower Raft id only shows that the peer lags behind. */
-  private isLater({ start, grant: incarnation, raft } = NOTHING_KNOWN): boolean {
+  private isLater({ start, grant: incarnation, raft, isBehind } = NOTHING_KNOWN): boolean {
     const { id } = this.group;
-    return raft > id || (raft === id && start !== '' && this.deps.folder.isBehind(incarnation, start));
+    return isBehind || raft > id || (raft === id && start !== '' && this.deps.folder.isBehind(incarnation, start));
   }
 
   /** Undefined for a peer that does not respond. Errors: FatalError (2) if this node has left the cluster. */
@@ -135,15 +158,20 @@ export class StaleFolderCheck {
     queried: readonly NodeId[],
     withinMs: number,
   ): Promise<readonly (LatestStartReply | undefined)[]> {
-    const { self, config, folder, calls, peers, removedError } = this.deps;
+    const { self, config, folder, calls, peers, flushedLogs, removedError } = this.deps;
     const own = config.nodes.find(({ id }) => id === self);
     const { number } = folder;
     invariant(own !== undefined && number !== undefined, 'only a member asks');
-    const body = pack({ number, host: own.host, rpc: own.rpc } satisfies z.infer<typeof requestSchema>);
+    const log = { raft: this.group.id, openedAt: flushedLogs.openedAt };
+    const body = pack({ number, host: own.host, rpc: own.rpc, log } satisfies z.infer<typeof requestSchema>);
     const replies = await Promise.all(
       queried.map(async (peer) => {
         const outcome = await calls.request(peer, LATEST_START, body, Math.max(1, withinMs));
-        return outcome.kind === 'reply' ? (unpackAs(replySchema, outcome.body) ?? NOTHING_KNOWN) : undefined;
+        if (outcome.kind !== 'reply') return undefined;
+        const known = unpackAs(replySchema, outcome.body) ?? NOTHING_KNOWN;
+        if (!known.isBehind) this.replied.add(peer);
+        peers.useAgain(known.recorded ?? peers.formerAddresses);
+        return known;
       }),
     );
     if (replies.some((known) => known?.isGone) && !this.group.isStopped) throw removedError();
@@ -152,11 +180,15 @@ export class StaleFolderCheck {
   }
 }
 
-export function latestStartHandler(group: () => MetadataGroup | undefined, peers: Peers): RequestHandler {
+export function latestStartHandler(
+  group: () => MetadataGroup | undefined,
+  { peers, flushedLogs }: Pick<JoinDeps, 'peers' | 'flushedLogs'>,
+): RequestHandler {
   return (body, request) => {
     const { from } = request;
     const sender = unpackAs(requestSchema, body);
     if (sender === undefined) throw new DecodeError('malformed query for the latest start of a node');
+    const { log } = sender;
     const state = group()?.currentState;
     const known = group()?.latestStart(from);
     // A later member with the same name is another node.
@@ -166,6 +198,8 @@ export function latestStartHandler(group: () => MetadataGroup | undefined, peers
       ...(known !== undefined && isSameMember ? known : NOTHING_KNOWN),
       isGone: state !== undefined && isGone(state, from, sender.number),
       whereabouts: peers.reportedAddresses(),
+      recorded: peers.recordedAddresses(),
+      isBehind: log !== undefined && flushedLogs.isBehind(from, log.raft, log.openedAt),
     };
     request.reply(pack(reply));
   };

@@ -90,8 +90,15 @@ const command = z.discriminatedUnion('kind', [
     addresses,
     /** Legacy: release 0.1.0 omits it. The default can go when its Raft logs need not be read. */
     protocol: natural.default(0),
+    time: natural.exactOptional(),
   }),
-  z.strictObject({ kind: z.literal('readmit'), member: text, replaces: text, store: text }),
+  z.strictObject({
+    kind: z.literal('readmit'),
+    member: text,
+    replaces: text,
+    store: text,
+    lostEpoch: natural.exactOptional(),
+  }),
   z.strictObject({ kind: z.literal('reconfigure'), from: configuration, to: configuration }),
   z.strictObject({ kind: z.literal('settings'), origin, settings: changed }),
   z.strictObject({
@@ -154,7 +161,8 @@ export const NEW_COMMANDS: Readonly<Partial<Record<Command['kind'], number>>> = 
 /**
  * The first protocol version whose nodes can read the command; 0 if the previous release reads it too. It is proposed
  * only once all members know that version, because a node that cannot read an entry of the log stops. Each kind that
- * the schema above gains needs an entry in {@link NEW_COMMANDS}, and a new field needs a check here.
+ * the schema above gains needs an entry in {@link NEW_COMMANDS}, and a new field needs a check here, unless it is set
+ * only by a node whose folder format rules out the previous release.
  */
 export function readableFrom(command: Command): number {
   return NEW_COMMANDS[command.kind] ?? 0;

@@ -20,6 +20,7 @@ import {
 import type { Calls } from '../../../platform/rpc/calls.ts';
 import { CatchUp } from '../joining/catch-up.ts';
 import { DataFolder } from '../joining/data-folder.ts';
+import type { FlushedLogs } from '../joining/flushed-logs.ts';
 import { type Incarnation, requestIncarnation } from '../joining/incarnation.ts';
 import { INTRODUCE, introductionHandler } from '../joining/introduction.ts';
 import { creationCommand, type JoinDeps, type JoinProblem, joinCluster } from '../joining/join-cluster.ts';
@@ -67,6 +68,9 @@ export interface MembershipOptions {
 export interface GroupMembershipOptions extends MembershipOptions {
   readonly catchUp: CatchUp;
   readonly peers: Peers;
+  readonly flushedLogs: FlushedLogs;
+  /** The time by most clocks. */
+  readonly nowMs: () => number;
   readonly onState: (state: ClusterState) => void;
   /** Whether the node is up, and not about to stop. */
   readonly mayLead: (node: NodeId) => boolean;
@@ -77,8 +81,8 @@ export interface GroupMembershipOptions extends MembershipOptions {
 
 /**
  * This node's membership in the metadata group. It joins at the start. It rejoins, under another Raft id and with all
- * data to resync, if its data folder turns out to be an older copy or to have lost what it promised (rules
- * rejoin-after-loss, new-id-after-loss).
+ * data to resync, if its data folder turns out to be an older copy, to have lost what it promised, or to belong to a history
+ * that the majority has lost (rules rejoin-after-loss, new-id-after-loss, forks-are-noticed).
  */
 export class GroupMembership {
   readonly folder: DataFolder;
@@ -96,6 +100,8 @@ export class GroupMembership {
   private hadIncarnation = false;
   /** Whether this node was leaving in the latest cluster state, and handed over its partitions. */
   private isLeaving = false;
+  /** The epoch of a history that the majority has lost, if this process has had one. */
+  private lostEpoch: number | undefined;
   admission: string | undefined;
   /** Set while a node without a data folder cannot find its cluster. */
   joinProblem: JoinProblem | undefined;
@@ -113,7 +119,7 @@ export class GroupMembership {
     calls.serve(INTRODUCE, introductionHandler({ ...options, folder, lostFolders, group, isWaiting }));
     calls.serve(
       LATEST_START,
-      latestStartHandler(() => this.group, options.peers),
+      latestStartHandler(() => this.group, options),
     );
   }
 
@@ -131,7 +137,7 @@ export class GroupMembership {
       this.requireSecret(state);
       security?.setSecured(state.access.isClosed);
     }
-    peers.setMembers(state?.members ?? this.folder.members, { isCurrent: false });
+    peers.start(state?.members ?? this.folder.members);
   }
 
   /** Resolves when this node has an incarnation, or was stopped. Errors: FatalError if it must not take part. */
@@ -141,6 +147,7 @@ export class GroupMembership {
       folder: this.folder,
       calls,
       isStopped: () => this.isStopped,
+      lostEpoch: () => this.lostEpoch,
       removedError: () => this.removedError(),
       onWaiting: (admission: string | undefined) => {
         this.admission = admission;
@@ -206,6 +213,7 @@ export class GroupMembership {
     onIncarnation(incarnation);
     onClusterIdentity(this.folder.clusterIdentity, true);
     latest.failIfReplaced().catch(onFatal);
+    latest.askSilentPeers(() => this.joinAgain()).catch(onFatal);
     return true;
   }
 
@@ -246,6 +254,11 @@ export class GroupMembership {
         ),
       onState: (state: ClusterState) => this.onState(state),
       onLostLog: () => this.joinAgain(),
+      onLostHistory: () => {
+        this.lostEpoch = this.group?.currentState?.epoch;
+        this.joinAgain();
+      },
+      folder: this.folder,
       lostFolders: this.lostFolders,
     };
     this.group = new MetadataGroup(options, own.raft, stored);

@@ -4,6 +4,7 @@ import type { Timestamp } from '../../../core/causality/timestamp.ts';
 import { applyCommand } from '../../../core/cluster/apply-command.ts';
 import type { ClusterState, CommandResult } from '../../../core/cluster/cluster-state.ts';
 import type { Command } from '../../../core/cluster/command.ts';
+import { secondsOf } from '../../../core/cluster/incarnations.ts';
 import { membersBefore } from '../../../core/cluster/member-status.ts';
 import { type LogIndex, type NodeId, nodeId } from '../../../core/ids.ts';
 import { invariant } from '../../../core/invariant.ts';
@@ -15,8 +16,10 @@ import type { Clock, Random, Store } from '../../../platform/contracts/ports.ts'
 import type { Calls } from '../../../platform/rpc/calls.ts';
 import { defineMethod } from '../../../platform/rpc/method.ts';
 import { ConversionGate } from '../conversion-gate.ts';
+import { type DataFolder, FIRST_WITH_TIMES } from '../joining/data-folder.ts';
 import type { LostFolders } from '../joining/lost-folders.ts';
 import { decodeCommand, encodeCommand, encodeState, readableFrom, unpackOrFail } from './command-codec.ts';
+import { Forks, isFromLeader, skippedTermsAt } from './forks.ts';
 import { ProposalQueue, ReadIndexWaiters } from './group-callers.ts';
 import { ELECTION_TICKS, Leadership, type LeadershipDeps } from './leadership.ts';
 import { RaftIds } from './raft-ids.ts';
@@ -50,6 +53,11 @@ export interface MetadataGroupOptions extends LeadershipDeps {
    * new-id-after-loss).
    */
   readonly onLostLog: () => void;
+  /** Called after the group has stopped because its log belongs to a history that the majority has lost. */
+  readonly onLostHistory: () => void;
+  readonly folder: Pick<DataFolder, 'hasFormat'>;
+  /** The time by most clocks. */
+  readonly nowMs: () => number;
   readonly metadataLog?: MetadataLogLimits | undefined;
   readonly lostFolders: LostFolders;
   /** When a change of a bucket takes effect if it is made now. */
@@ -81,6 +89,7 @@ export class MetadataGroup {
   private readonly raftIds: RaftIds;
   private readonly reads: ReadIndexWaiters;
   private readonly leadership: Leadership;
+  private readonly forks: Forks;
   private conversions = new ConversionGate();
   private ticks = 0;
   readonly time: RaftTicks;
@@ -105,9 +114,11 @@ export class MetadataGroup {
         inflightAppendsMax: 64,
         uncommittedBytesMax: 16 * 1024 * 1024,
         pendingReadsMax: 1024,
+        skippedTerms: options.folder.hasFormat(FIRST_WITH_TIMES) ? skippedTermsAt(options.clock.wallMs()) : 0,
       },
       stored,
     );
+    this.forks = new Forks(this.raft, this.raftIds, options.logger);
     this.leadership = new Leadership(this.raft, this.raftIds, options);
     this.state = snapshotState(stored.snapshot);
     this.appliedIndex = stored.snapshot.index;
@@ -133,6 +144,9 @@ export class MetadataGroup {
   /** Why there is no leader. Undefined while there is one. */
   get whyNoLeader(): string | undefined {
     if (this.raft.leader !== undefined) return undefined;
+    const { nodes: forked } = this.forks;
+    if (forked.length > 0)
+      return `the metadata group has no leader, and the log of ${forked.join(', ')} has another history, since data folders were put back from copies: start all members, and if that does not help, run \`quorate recover\``;
     const lost = this.lostVoters;
     return lost.length === 0
       ? `the metadata group has no leader: a majority of ${this.voters.join(', ')} must be up and reach each other`
@@ -182,12 +196,22 @@ export class MetadataGroup {
 
   /** A Raft message from another node. Errors: DecodeError. */
   received(from: NodeId, body: ByteReader): void {
-    const message = parseRaftMessage(unpackOrFail(body.rest()));
-    if (this.isStopped || !this.raftIds.accepts(from, message.from)) return;
+    const packet = unpackOrFail(body.rest());
+    const message = parseRaftMessage(packet);
+    if (this.isStopped) return;
+    if (this.forks.check(from, message, packet)) return this.onFork(message);
+    if (!this.raftIds.accepts(from, message.from)) return;
     // Drops a proposal that some member's release cannot read: once committed, it would stop that member.
     if (message.kind === 'propose' && this.membersTooOld(decodeCommand(message.data)).length > 0) return;
     this.raft.step(message.kind === 'propose' ? { ...message, data: this.admitted(message.data) } : message);
     this.pump();
+  }
+
+  /** A history that has a leader has a majority. The other one gives way. */
+  private onFork(message: RaftMessage): void {
+    if (!isFromLeader(message) || this.raft.leader !== undefined) return;
+    this.stop();
+    this.options.onLostHistory();
   }
 
   /** Errors: conflict if a member cannot read the command; no-leader on a timeout (it may still be applied). */
@@ -256,9 +280,11 @@ export class MetadataGroup {
     this.proposals.proposeDue((bytes) => this.raft.propose(this.admitted(bytes)).kind !== 'refused');
   }
 
-  /** The entry to append for a proposal. The leader adjusts changes of buckets; all else stays as it was proposed. */
+  /** The entry to append for a proposal. The leader adds its time to incarnations and to changes of buckets. */
   private admitted(proposal: Uint8Array): Uint8Array {
     const command = this.raft.leader === this.id ? decodeCommand(proposal) : undefined;
+    if (command?.kind === 'grant' && this.options.folder.hasFormat(FIRST_WITH_TIMES))
+      return encodeCommand({ ...command, time: secondsOf(this.options.nowMs()) });
     if (command?.kind !== 'bucket') return proposal;
     // The proposal may have been delayed, and until now, replicas may have dropped versions because a fresh read showed
     // them the old properties (rule drop-on-proof). So the change must not take effect at an earlier time.
@@ -312,7 +338,9 @@ export class MetadataGroup {
     // A forwarded proposal expires with its caller's timeout. Otherwise a leader that was paused could append it much
     // later, and undo changes that were made since.
     const withinMs = message.kind === 'propose' ? this.proposals.leftMs : undefined;
-    if (to === undefined || this.options.calls.notify(to, RAFT, pack(message), withinMs)) return;
+    if (to === undefined) return;
+    const packet = pack({ ...message, position: this.forks.position(to, message.to) });
+    if (this.options.calls.notify(to, RAFT, packet, withinMs)) return;
     if (message.kind === 'snapshot') this.raft.reportLostSnapshot(message.to);
     else this.raft.reportUnreachable(message.to);
   }
