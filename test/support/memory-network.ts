@@ -32,6 +32,11 @@ export const addressOf = (node: NodeId): PeerAddress => ({ host: node, port: 1 }
 export const peersInMemory = (...nodes: readonly NodeId[]): Addresses =>
   new Map(nodes.map((node) => [node, [addressOf(node)]]));
 
+const resolved = ({ host, port }: PeerAddress): PeerAddress => ({
+  host: host === 'localhost' ? '127.0.0.1' : host,
+  port,
+});
+
 /** The network between the nodes of one process. */
 export class MemoryNetwork {
   private readonly running = new Set<MemoryTransport>();
@@ -49,7 +54,7 @@ export class MemoryNetwork {
 
   /** @internal The transport that listens at the address. */
   at(address: PeerAddress): MemoryTransport | undefined {
-    return [...this.running].find((transport) => isSameAddress(transport.address, address));
+    return [...this.running].find((transport) => isSameAddress(resolved(transport.address), resolved(address)));
   }
 
   /** @internal */

@@ -111,12 +111,11 @@ describe('a node that returns to the release before', () => {
     await expect.poll(() => contents('n1'), { timeout: 60_000 }).toEqual(before);
   });
 
-  it('can do so even after the last upgrade, and increments keep their sums throughout', async () => {
+  it('can do so until the last upgrade, and increments keep their sums throughout', async () => {
     await restart('n1');
     expect([await draw(cluster, 'n3', 'a'), await draw(cluster, 'n1', 'b'), await draw(cluster, 'n2', 'a')]).toEqual([
       1, 2, 1,
     ]);
-    await restart('n3');
     await write('new');
     expect([await draw(cluster, 'n1', 'c'), await draw(cluster, 'n2', 'd')]).toEqual([3, 4]);
     const before = await contents('n1');
@@ -140,6 +139,17 @@ describe('a node that returns to the release before', () => {
     expect(await shown()).toBe('v39');
     await retry('n1', 'last');
     expect(await shown()).toBe('last');
+  });
+
+  it('is refused after the last upgrade, with the release that it needs, and keeps its data', async () => {
+    await restart('n1');
+    await restart('n3');
+    await write('last');
+    const before = await contents('n1');
+    await cluster.kill(['n1'], 'SIGTERM');
+    await cluster.says(cluster.launch('n1', cluster.file, released), /install release 0\.14\.0 or a later one/);
+    await launch('n1');
+    await expect.poll(() => contents('n1'), { timeout: 60_000 }).toEqual(before);
   });
 });
 

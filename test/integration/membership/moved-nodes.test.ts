@@ -1,5 +1,6 @@
 /** Addresses come from the cluster state, and from cluster.yaml only as a fallback. */
 import { describe, expect, it } from 'vitest';
+import type { NodeConfig } from '../../../src/platform/config/cluster-config.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { memberOf, nodeIn, writeFile } from '../../support/newcomers.ts';
 import { get, put, valuesOf } from '../../support/requests.ts';
@@ -33,13 +34,37 @@ describe('a member that comes back elsewhere', () => {
     await cluster.settle(cluster.node('n1').api.keys.write(put('k', 'v', { w: 'all' })));
   });
 
-  it('needs nobody in its file, since it has the cluster on record', async () => {
-    const cluster = new InProcessCluster();
+  it('finds all members through one that it knows by another name', async () => {
+    const cluster = new InProcessCluster({ nodes: 5 });
     await cluster.start();
     await cluster.stop('n3');
-    writeFile(cluster, 'n3', [], { rpc: movedPort('n3') });
+    writeFile(cluster, 'n3', ['n2'], { rpc: movedPort('n3') });
+    const file = cluster.configs.get('n3') ?? cluster.config;
+    cluster.configs.set('n3', { ...file, join: file.join.map(({ port }) => ({ host: 'localhost', port })) });
     await cluster.start(['n3']);
     await allSee(cluster);
+  });
+});
+
+describe('members whose new files have none of the recorded addresses', () => {
+  it.each<readonly [string, (node: NodeConfig) => Partial<NodeConfig>]>([
+    ['move machine by machine', ({ id }) => ({ rpc: movedPort(id) })],
+    ['change from addresses to names, node by node', () => ({ host: 'localhost' })],
+  ])('%s', async (_name, change) => {
+    const cluster = new InProcessCluster();
+    await cluster.start();
+    const nodes = cluster.config.nodes.map((node) => ({ ...node, ...change(node) }));
+    for (const id of cluster.ids) {
+      await cluster.stop(id);
+      cluster.configs.set(id, { ...cluster.config, nodes });
+      await cluster.launch(id);
+      await cluster.pass(8000);
+      await cluster.settle(cluster.node('n2').api.keys.write(put(id, 'v')));
+    }
+    await allSee(cluster);
+    expect(cluster.ids.map((id) => memberOf(cluster, id, 'n1'))).toMatchObject(nodes.map(change));
+    for (const key of cluster.ids)
+      expect(valuesOf(await cluster.settle(cluster.node('n1').api.keys.get(get(key))))).toEqual(['v']);
   });
 });
 

@@ -50,9 +50,9 @@ describe('the identity of a data folder', () => {
 
   it('keeps a node from starting with a folder of a later format, and says which release it needs', async () => {
     const disk = await openTestStore();
-    const identity = { ...expected, format: 9, readFrom: '0.13.0', store: 's' };
+    const identity = { ...expected, format: 10, readFrom: '0.15.0', store: 's' };
     disk.store.applyMeta([{ key: 'identity', value: pack(identity) }]);
-    const message = expect.stringContaining('install release 0.13.0 or a later one');
+    const message = expect.stringContaining('install release 0.15.0 or a later one');
     await expect(claimed(disk)).rejects.toMatchObject({ exitCode: 2, message });
   });
 });
@@ -82,12 +82,15 @@ describe('the format of a data folder', () => {
     };
   }
 
-  it.each([6, 7, 8])('becomes %i with a message of such a node, if the folder belongs to a cluster', async (format) => {
-    const [free, member] = [await openTestStore(), await openTestStore()];
-    (await claimed(free)).onUpgradedPeer(format);
-    (await joined(member)).onUpgradedPeer(format);
-    expect([formatOn(free), formatOn(member)]).toEqual([5, format]);
-  });
+  it.each([6, 7, 8, 9])(
+    'becomes %i with a message of such a node, if the folder belongs to a cluster',
+    async (format) => {
+      const [free, member] = [await openTestStore(), await openTestStore()];
+      (await claimed(free)).onUpgradedPeer(format);
+      (await joined(member)).onUpgradedPeer(format);
+      expect([formatOn(free), formatOn(member)]).toEqual([5, format]);
+    },
+  );
 
   it('is 5 at first, so that a new node does not upgrade the folders of a cluster that is too old for it', async () => {
     const disk = await openTestStore();
@@ -98,6 +101,11 @@ describe('the format of a data folder', () => {
   it.each([2, 3, 4, 5, 6, 7])('goes from %i to 8 beside the previous release, and never back', async (format) => {
     const formatWith = await inFormat(format);
     expect([formatWith(now, before, before), formatWith(now, before, tooOld)]).toEqual([8, 8]);
+  });
+
+  it.each([5, 8])('goes from %i to 9 only once all members have started with this release', async (format) => {
+    const formatWith = await inFormat(format);
+    expect([formatWith(now, now, before), formatWith(now, now, now), formatWith(now, now, before)]).toEqual([8, 9, 9]);
   });
 
   it.each([2, 3, 4, 5, 6, 7])('stays %i until this release may write: before, the node can return', async (format) => {
