@@ -1,4 +1,4 @@
-/** A rolling upgrade from the previous release while clients work, with one node downgraded midway. */
+/** A rolling upgrade of five nodes from the previous release while clients work, with one node downgraded midway. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
 import { eventually } from '../../support/eventually.ts';
@@ -8,14 +8,14 @@ import { RealCluster } from '../support/real-cluster.ts';
 
 const released = await releasedProgram();
 const HOUR_MS = 3_600_000;
-const IDS = ['n1', 'n2', 'n3'] as const;
+const IDS = ['n1', 'n2', 'n3', 'n4', 'n5'] as const;
 /** Each restarts one node. Without a program, it gets this release. */
-const STEPS = [['n1'], ['n2'], ['n1', released], ['n1'], ['n3']] as const;
+const STEPS = [['n1'], ['n2'], ['n1', released], ['n1'], ['n3'], ['n4'], ['n5']] as const;
 
 let cluster: RealCluster;
 let client: QuorateClient;
 beforeAll(async () => {
-  cluster = await RealCluster.create({ timeouts: { drainNotice: '0ms' } });
+  cluster = await RealCluster.create({ nodes: IDS.length, timeouts: { drainNotice: '0ms' } });
   await cluster.start(IDS, released);
   client = new QuorateClient(
     IDS.map((id) => cluster.url(id)),
