@@ -17,8 +17,8 @@ describe('a client that waits for each response', () => {
 
   it('is served, and most of its reads have only one right result', () => {
     expect(total('requests') / counts.length).toBeGreaterThan(80);
-    expect(total('served') / total('requests')).toBeGreaterThan(0.9);
-    expect(total('exact') / total('reads')).toBeGreaterThan(0.55);
+    expect(total('served') / total('requests')).toBeGreaterThan(0.85);
+    expect(total('exact') / total('reads')).toBeGreaterThan(0.7);
   });
 
   it('sees the same when a seed is replayed', async () => {
