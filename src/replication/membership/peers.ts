@@ -42,6 +42,7 @@ export class Peers {
   private readonly found = new Map<PeerAddress, NodeId>();
   private readonly ownReports = new Map<NodeId, RpcAddress>();
   private readonly connections = new Set<NodeId>();
+  private readonly connectionWaiters: (() => void)[] = [];
   private addresses: ReadonlyMap<NodeId, readonly PeerAddress[]> = new Map();
   private readonly former: FormerAddresses;
 
@@ -133,6 +134,12 @@ export class Peers {
 
   connected(peer: NodeId): void {
     this.connections.add(peer);
+    for (const resolve of this.connectionWaiters.splice(0)) resolve();
+  }
+
+  /** Resolves when any node connects. */
+  nextConnection(): Promise<void> {
+    return new Promise((resolve) => this.connectionWaiters.push(resolve));
   }
 
   disconnected(peer: NodeId): void {

@@ -129,18 +129,33 @@ describe('a snapshot that was taken while its node ran (loss-is-noticed)', () =>
     expect([hasRejoined('n2'), membershipOf('n2').catchUp.isDone]).toEqual([true, false]);
   });
 
-  it('is noticed later, if the peer that knows better was cut off at the start', async () => {
-    const putBack = copy(['n2']);
-    await writeWithoutN3();
-    await cluster.crash('n2');
-    putBack();
-    cluster.cut('n1', 'n2');
-    await cluster.start(['n2', 'n3']);
-    expect(hasRejoined('n2')).toBe(false);
-    cluster.mend('n1', 'n2');
-    await cluster.until(() => hasRejoined('n2'), 'n2 to notice');
-    await areWhole();
-    expect(valuesOf(await read('n2', 'k', 1))).toEqual(['tuesday']);
+  describe('while the only peer that knows better is cut off from it, but seen by the leader', () => {
+    beforeEach(async () => {
+      const putBack = copy(['n2']);
+      await writeWithoutN3();
+      await cluster.crash('n2');
+      putBack();
+      await cluster.start(['n3']);
+      await cluster.until(
+        () => membershipOf('n1').transferLeadership() || membershipOf('n3').leader === 'n3',
+        'a transfer',
+      );
+      await cluster.until(() => membershipOf('n3').leader === 'n3', 'n3 to lead');
+      cluster.cut('n1', 'n2');
+      await cluster.launch('n2');
+    });
+
+    it.each([
+      ['waits for that peer', 4000, false],
+      ['serves in the end, and resyncs as soon as that peer connects', 8000, true],
+    ])('%s', async (_name, cutMs, serves) => {
+      await cluster.pass(cutMs);
+      expect([hasRejoined('n2'), membershipOf('n2').servingState.mayRead]).toEqual([false, serves]);
+      cluster.mend('n1', 'n2');
+      await cluster.until(() => hasRejoined('n2'), 'n2 to notice', 100);
+      await areWhole();
+      expect(valuesOf(await read('n2', 'k', 1))).toEqual(['tuesday']);
+    });
   });
 
   it('is not suspected after power cuts that lose what was not flushed', async () => {

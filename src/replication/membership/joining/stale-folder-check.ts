@@ -19,6 +19,8 @@ export const LATEST_START = defineMethod('latestStart', 18);
 
 /** How long a starting node waits for peers that do not respond. */
 const WAIT_MS = 1000;
+/** How much longer its incarnation waits for peers that are known to run. */
+const RUNNING_WAIT_MS = 5000;
 const RETRY_MS = 50;
 /** Poll interval once the node takes part in the metadata group. */
 const POLL_MS = 500;
@@ -45,6 +47,8 @@ const replySchema = z.object({
   recorded: z.array(nodeAddress).readonly().optional(),
   /** Whether the peer has seen the node flush more than its folder has. */
   isBehind: z.boolean().default(false),
+  /** The other nodes that the peer sees serving. */
+  serving: z.array(nodeAddress.shape.id).readonly().default([]),
 });
 type LatestStartReply = z.infer<typeof replySchema>;
 
@@ -56,6 +60,7 @@ const NOTHING_KNOWN: LatestStartReply = {
   whereabouts: [],
   recorded: [],
   isBehind: false,
+  serving: [],
 };
 
 /**
@@ -68,6 +73,7 @@ const NOTHING_KNOWN: LatestStartReply = {
  */
 export class StaleFolderCheck {
   private readonly replied = new Set<NodeId>();
+  private readonly seenByOthers = new Set<NodeId>();
 
   constructor(
     private readonly deps: JoinDeps,
@@ -78,13 +84,26 @@ export class StaleFolderCheck {
    * False if a peer reports a later folder within a second. Call it before the node takes part in the metadata group:
    * it could vote twice before its incarnation is rejected. Errors: FatalError (2) if the node has left the cluster.
    */
-  async isLatest(): Promise<boolean> {
+  isLatest(): Promise<boolean> {
+    return this.ask(() => this.silent, WAIT_MS);
+  }
+
+  /**
+   * As {@link isLatest}, for the peers that run, but were too slow then. Call it before the incarnation takes effect:
+   * the metadata group cannot tell a snapshot of the latest start from the folder itself.
+   */
+  isLatestByRunningPeers(): Promise<boolean> {
+    const isRunning = (id: NodeId): boolean => this.seenByOthers.has(id) || this.deps.peers.isConnectedTo(id);
+    return this.ask(() => this.silent.filter(isRunning), RUNNING_WAIT_MS);
+  }
+
+  private async ask(awaited: () => readonly NodeId[], withinMs: number): Promise<boolean> {
     const { clock } = this.deps;
-    const endMs = clock.monotonicMs() + WAIT_MS;
-    while (this.silent.length > 0 && !this.group.isStopped && clock.monotonicMs() < endMs) {
-      const replies = await this.query(this.silent, endMs - clock.monotonicMs());
+    const endMs = clock.monotonicMs() + withinMs;
+    while (awaited().length > 0 && !this.group.isStopped && clock.monotonicMs() < endMs) {
+      const replies = await this.query(awaited(), endMs - clock.monotonicMs());
       if (replies.some((known) => this.isLater(known))) return false;
-      if (this.silent.length > 0) await sleep(clock, RETRY_MS);
+      if (awaited().length > 0) await sleep(clock, RETRY_MS);
     }
     return true;
   }
@@ -124,10 +143,16 @@ export class StaleFolderCheck {
    * seen this node flush more than its folder has. Errors: FatalError (2) if the node has left the cluster.
    */
   async askSilentPeers(onBehind: () => void): Promise<void> {
-    while (await this.nextPoll(() => this.silent.length === 0)) {
-      const connected = this.silent.filter((id) => this.deps.peers.isConnectedTo(id));
+    const { peers, clock } = this.deps;
+    while (this.silent.length > 0 && !this.group.isStopped) {
+      const connected = this.silent.filter((id) => peers.isConnectedTo(id));
+      if (connected.length === 0) {
+        await peers.nextConnection();
+        continue;
+      }
       const replies = await this.query(connected, WAIT_MS);
       if (replies.some((known) => known?.isBehind) && !this.group.isStopped) return onBehind();
+      if (replies.includes(undefined)) await sleep(clock, RETRY_MS);
     }
   }
 
@@ -170,6 +195,7 @@ export class StaleFolderCheck {
         if (outcome.kind !== 'reply') return undefined;
         const known = unpackAs(replySchema, outcome.body) ?? NOTHING_KNOWN;
         if (!known.isBehind) this.replied.add(peer);
+        for (const id of known.serving) this.seenByOthers.add(id);
         peers.useAgain(known.recorded ?? peers.formerAddresses);
         return known;
       }),
@@ -182,7 +208,7 @@ export class StaleFolderCheck {
 
 export function latestStartHandler(
   group: () => MetadataGroup | undefined,
-  { peers, flushedLogs }: Pick<JoinDeps, 'peers' | 'flushedLogs'>,
+  { peers, flushedLogs, mayLead }: Pick<JoinDeps, 'peers' | 'flushedLogs'> & { mayLead(node: NodeId): boolean },
 ): RequestHandler {
   return (body, request) => {
     const { from } = request;
@@ -199,6 +225,7 @@ export function latestStartHandler(
       isGone: state !== undefined && isGone(state, from, sender.number),
       whereabouts: peers.reportedAddresses(),
       recorded: peers.recordedAddresses(),
+      serving: peers.ids.filter(mayLead),
       isBehind: log !== undefined && flushedLogs.isBehind(from, log.raft, log.openedAt),
     };
     request.reply(pack(reply));

@@ -207,13 +207,13 @@ export class GroupMembership {
     if (group.isStopped) return this.isStopped;
     group.start();
     if (this.isNewcomer) await this.waitForPeers(group);
-    const incarnation = await this.firstIncarnation(deps, group, latest);
+    const incarnation = await this.firstIncarnation(deps, group, latest, { isNew: stored === undefined });
     if (incarnation === undefined) return this.isStopped;
     this.hadIncarnation = true;
     onIncarnation(incarnation);
     onClusterIdentity(this.folder.clusterIdentity, true);
     latest.failIfReplaced().catch(onFatal);
-    latest.askSilentPeers(() => this.joinAgain()).catch(onFatal);
+    if (stored !== undefined) latest.askSilentPeers(() => this.joinAgain()).catch(onFatal);
     return true;
   }
 
@@ -331,14 +331,15 @@ export class GroupMembership {
     deps: JoinDeps,
     group: MetadataGroup,
     latest: StaleFolderCheck,
+    { isNew }: { readonly isNew: boolean },
   ): Promise<Incarnation | undefined> {
     const { catchUp, examine, store, onFatal } = this.options;
     let isDone = false;
     latest.stopIfOlder(() => isDone).catch(onFatal);
     try {
       const incarnation = await requestIncarnation(deps, group);
-      if (incarnation === undefined || !(catchUp.isUnexamined || store.vanished.length > 0)) return incarnation;
-      await examine(incarnation.state);
+      if (incarnation === undefined || (!isNew && !(await latest.isLatestByRunningPeers()))) return undefined;
+      if (catchUp.isUnexamined || store.vanished.length > 0) await examine(incarnation.state);
       return group.isStopped ? undefined : incarnation;
     } finally {
       isDone = true;
