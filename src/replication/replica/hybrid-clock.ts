@@ -8,7 +8,7 @@ import {
 } from '../../core/causality/timestamp.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import type { NodeId } from '../../core/ids.ts';
-import type { Sequence, Store } from '../../platform/contracts/ports.ts';
+import type { MetaChange, Sequence, Store } from '../../platform/contracts/ports.ts';
 
 /** Timestamps are reserved on disk this far ahead: a record for each would double the log. */
 const RESERVED_MS = 250;
@@ -17,6 +17,12 @@ const AHEAD_MS_MAX = 1000;
 /** The step and the interval of {@link HybridClock.advanceTo}. Heartbeats are more frequent, so peers follow each step. */
 const STEP_MS = AHEAD_MS_MAX / 2;
 const RECORD = 'last-stamp';
+
+/** The record with which a folder's clock begins at this timestamp. */
+export const lastStampRecord = (timestamp: Timestamp): MetaChange => ({
+  key: RECORD,
+  value: new ByteWriter().varint(timestamp).copy(),
+});
 
 /**
  * This node's hybrid logical clock (HLC). It receives the timestamps of all messages and context tokens, and so exceeds
@@ -59,8 +65,7 @@ export class HybridClock {
 
   private reserveMore(): void {
     this.reserved = timestampAt(timestampMs(this.last) + RESERVED_MS);
-    const value = new ByteWriter().varint(this.reserved).copy();
-    const sequence = this.store.applyMeta([{ key: RECORD, value }]);
+    const sequence = this.store.applyMeta([lastStampRecord(this.reserved)]);
     this.reservation = sequence;
     const flushed = (): void => {
       if (this.reservation === sequence) this.reservation = 0;
