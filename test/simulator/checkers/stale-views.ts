@@ -41,10 +41,12 @@ function judge(simulation: Simulation, id: NodeId, request: GetRequest, tookMs: 
   if (!(error instanceof StoreError) || error.code !== 'quorum-impossible') return;
   const text = `${error.message} (${describeMissingNodes(error.details)})`;
   const changedIn = /stale view: partition \d+ changed in epoch (\d+)/.exec(text)?.[1];
-  const { view, properties } = simulation.machines.find((machine) => machine.id === id)?.node?.membership ?? {};
-  if (changedIn === undefined || view === undefined || !areAllUp(simulation)) return;
+  const machine = simulation.machines.find((one) => one.id === id);
+  const { view, properties } = machine?.node?.membership ?? {};
+  if (changedIn === undefined || machine === undefined || view === undefined || !areAllUp(simulation)) return;
   simulation.tally.judged('stale views');
-  const hasOldView = view.epoch < Number(changedIn);
+  // The view of the rejection. One that has come in this instant did not end the wait, or the request would run again.
+  const hasOldView = machine.epochBeforeNow < Number(changedIn);
   if (hasOldView && (properties?.latestEpochAgeMs ?? 0) > OVERDUE_MS) return;
   const shareMin = hasOldView ? USED_SHARE_MIN.withOldView : USED_SHARE_MIN.withNewView;
   if (tookMs + TIMER_STEP_MS >= shareMin * request.timeoutMs) return;

@@ -80,6 +80,7 @@ export class Machine {
   /** The last one that the process has noticed, on its own clock. */
   private lastPause = { beganMs: 0, endedMs: 0 };
   private lostFolder = false;
+  private latestView = { epoch: 0, sinceMs: 0, epochBefore: 0 };
   /** How often its folder was lost. */
   losses = 0;
   /** When its folder was last lost, and when its last process ended. */
@@ -331,8 +332,20 @@ export class Machine {
     this.options.network.ended(this.address, silently);
   }
 
+  private noteView(epoch: number): void {
+    const { nowMs } = this.options.world;
+    this.latestView = { epoch, sinceMs: nowMs, epochBefore: this.epochBeforeNow };
+  }
+
+  /** The epoch of the node's view when this instant began. After a pause, much happens in one instant. */
+  get epochBeforeNow(): number {
+    const { epoch, sinceMs, epochBefore } = this.latestView;
+    return sinceMs === this.options.world.nowMs ? epochBefore : epoch;
+  }
+
   private logger(): Logger {
     const log = (level: string) => (fields: object, message: string) => {
+      if (message === 'cluster state' && 'epoch' in fields) this.noteView(Number(fields.epoch));
       this.options.observer.log(this.id, level, message, fields);
     };
     return { debug: log('debug'), info: log('info'), warn: log('warn'), error: log('error') };
