@@ -52,6 +52,7 @@ import type {
   TouchedCommand,
 } from './command.ts';
 import { nextIncarnation } from './incarnations.ts';
+import { hasEnded } from './member-status.ts';
 import { foundingConfiguration, laterRaftId, sameConfiguration, stepProblem } from './metadata-configuration.ts';
 import { advanceOwnership, isOwnershipStable, withoutSteps, withStep } from './ownership-change.ts';
 import { type ChangedMembers, isSameChange, mayOwn, withChanges, withStaged } from './staged-changes.ts';
@@ -258,9 +259,8 @@ function notePurge(state: ClusterState, { bucket, since }: PurgedCommand, member
 
 function retire(state: ClusterState, command: RetireCommand): Applied {
   const { member: number, floor, lives } = command;
-  const member = state.members.find((candidate) => candidate.number === number);
-  if (member === undefined) return rejected(state, 'unknown-member', `no member has the number ${number}`);
-  if (floor >= member.grant) return rejected(state, 'invalid', `the start with grant ${member.grant} has not ended`);
+  if (number > state.lastNumber) return rejected(state, 'unknown-member', `no member has had the number ${number}`);
+  if (!hasEnded(state, number, floor)) return rejected(state, 'invalid', `the start with grant ${floor} has not ended`);
   const earlier = state.retirements.get(number);
   const before = earlier?.floor ?? 0;
   if (floor <= before) return rejected(state, 'invalid', `actors up to grant ${before} are retired already`);

@@ -1,4 +1,4 @@
-import type { MemberNumber, NodeId } from '../ids.ts';
+import { type LogIndex, type MemberNumber, memberNumber, type NodeId } from '../ids.ts';
 import type { ClusterState, Member } from './cluster-state.ts';
 
 /** Whether the node is still the member with this number. One that an operator has declared lost is not. */
@@ -29,4 +29,18 @@ const hasStarted = ({ grant, state }: Member): boolean => grant > 0 && state !==
  */
 export function isGone(state: ClusterState, id: NodeId, number: MemberNumber): boolean {
   return number <= state.lastNumber && !isMember(state, id, number);
+}
+
+type Numbered = Pick<ClusterState, 'members' | 'lastNumber'>;
+
+/** The numbers of the members that have left, or were replaced. */
+export function formerMembers({ members, lastNumber }: Numbered): readonly MemberNumber[] {
+  const all = Array.from({ length: lastNumber }, (_, index) => memberNumber(index + 1));
+  return all.filter((number) => !members.some((member) => member.number === number));
+}
+
+/** Whether the member's incarnations up to this one are over, because it has started again, or is no member any more. */
+export function hasEnded({ members, lastNumber }: Numbered, number: MemberNumber, incarnation: LogIndex): boolean {
+  const member = members.find((one) => one.number === number);
+  return member === undefined ? number <= lastNumber : member.grant > incarnation;
 }

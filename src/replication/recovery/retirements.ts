@@ -16,8 +16,8 @@
  */
 
 import { type ByteReader, ByteWriter, DecodeError, tryDecode } from '../../core/bytes.ts';
-import { actorIncarnation } from '../../core/causality/dot.ts';
-import { restrictedTo } from '../../core/causality/dot-set.ts';
+import { actorIncarnation, INCARNATIONS } from '../../core/causality/dot.ts';
+import { type DotSet, restrictedTo, withoutFloors } from '../../core/causality/dot-set.ts';
 import {
   agreementOf,
   equalPartitionDots,
@@ -30,6 +30,7 @@ import {
 } from '../../core/causality/retirement.ts';
 import { firstRaftId, type Member } from '../../core/cluster/cluster-state.ts';
 import type { MemberIncarnation } from '../../core/cluster/command.ts';
+import { formerMembers, hasEnded } from '../../core/cluster/member-status.ts';
 import { isOwnershipStable } from '../../core/cluster/ownership-change.ts';
 import {
   type Epoch,
@@ -97,9 +98,11 @@ const ENTRIES_BYTES_MAX = COMMAND_BYTES_MAX / 2;
 const HINTS_MAX = 1000;
 const HINT_BYTES_MAX = 8 << 20;
 
-/** The leader's side: periodically tries to retire the previous incarnations of each member that has restarted. */
+/** The leader's side: periodically tries to retire the previous incarnations of each member that has restarted or left. */
 export class Retirements {
   private readonly task: PeriodicTask;
+  /** The former members of which no owner has a write that is not retired. */
+  private readonly finished = new Set<MemberNumber>();
 
   constructor(private readonly deps: RetirementsDeps) {
     this.task = new PeriodicTask(deps.clock, () => void this.poll());
@@ -118,7 +121,10 @@ export class Retirements {
     try {
       const view = this.deps.currentView();
       if (view !== undefined && this.deps.isLeader() && this.areAllUp(view)) {
-        for (const member of view.state.members) if (hasRestarted(view, member)) await this.retire(view, member);
+        for (const member of view.state.members)
+          if (hasRestarted(view, member)) await this.retire(view, member.id, member.number, logIndex(member.grant - 1));
+        for (const number of formerMembers(view.state))
+          if (!this.finished.has(number)) await this.retireFormer(view, number);
       }
     } catch (error) {
       // A failed store or a violated invariant ends the process by itself.
@@ -136,9 +142,23 @@ export class Retirements {
     return state.members.every(({ id, state: is }) => is === 'active' && (id === self || detector.isUp(id, nowMs)));
   }
 
-  private async retire(view: MembershipView, { number: member, grant: incarnation, id }: Member): Promise<void> {
+  /**
+   * A member that was lost may have taken writes with it that contexts still name. Only a floor lets these go. It ends at
+   * the member's last known actor, and no higher: after a recovery, a later member may get the same number.
+   */
+  private async retireFormer(view: MembershipView, member: MemberNumber): Promise<void> {
+    const all = await this.collectAgreement(view, { member, floor: logIndex(INCARNATIONS - 1), entries: undefined });
+    if (all === undefined) return;
+    const lastOf = (dots: DotSet): number =>
+      Math.max(0, ...withoutFloors(dots).map(({ actor }) => actorIncarnation(actor)));
+    const last = Math.max(0, ...Array.from(all.values(), lastOf));
+    if (last <= (view.state.retirements.get(member)?.floor ?? 0)) this.finished.add(member);
+    else await this.retire(view, `former member ${member}`, member, logIndex(last));
+  }
+
+  private async retire(view: MembershipView, id: string, member: MemberNumber, upTo: LogIndex): Promise<void> {
     const { logger } = this.deps;
-    const previous = { member, floor: logIndex(incarnation - 1) };
+    const previous = { member, floor: upTo };
     const all = await this.collectAgreement(view, { ...previous, entries: undefined });
     if (all === undefined) return;
     const within = withinBytes({ ...previous, entries: all }, ENTRIES_BYTES_MAX);
@@ -242,9 +262,7 @@ function retirementProblem(
   const own = view.member(self);
   if (servingState.actor === undefined || own?.grant !== actorIncarnation(servingState.actor))
     return 'this node does not hold its latest grant';
-  const restarted = view.state.members.find(({ number }) => number === member);
-  if (restarted === undefined || restarted.grant <= floor)
-    return `member ${member} has not started again, as far as is known`;
+  if (!hasEnded(view.state, member, floor)) return `member ${member} has not started again, as far as is known`;
   if ((view.state.retirements.get(member)?.floor ?? 0) >= floor) return 'these actors are retired already';
   if (hints.count > HINTS_MAX || hints.bytes > HINT_BYTES_MAX)
     return `${hints.count} hints of ${hints.bytes} bytes to be delivered first`;
