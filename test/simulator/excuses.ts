@@ -13,7 +13,6 @@ export const EXCUSES = {
   'the write read only its zone': 'if the puts use `local_quorum` in different zones',
   'the retry read only its zone': 'With `local_quorum`, only the owners in the zone of the retry count',
   'a retry raced': "if a client's retry races its first attempt or another put",
-  'eight later puts were forwarded': 'If a forwarded put reaches a slow owner after eight later puts',
   'a removed counter returned as 0': 'a removed counter can return as 0',
   'a late increment removed the expiry': 'can remove an expiry that was set after it',
   'the attempts replaced different entries': 'have replaced different earlier additions',

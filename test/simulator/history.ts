@@ -5,11 +5,7 @@ import type { Epoch, NodeId, ObjectKey } from '../../src/core/ids.ts';
 import { headOf } from '../../src/core/versions/version.ts';
 import type { ErrorCode, WriteOutcome } from '../../src/platform/contracts/errors.ts';
 import type { Operation } from './planning/plan.ts';
-import { isForwarded, type Minted } from './world/observed-store.ts';
-
-/** As docs/reference/retries.md states them. */
-const RECEIPTS_KEPT = 8;
-const MARKED_KEPT = 64;
+import type { Minted } from './world/observed-store.ts';
 
 /** A client's request and what became of it. Times are virtual, in ms. */
 export interface Request {
@@ -253,24 +249,6 @@ export class History {
 
   private sentWith({ operation }: WriteEvent): DotSet | undefined {
     return operation === undefined ? undefined : this.byOperation.get(operation)?.sent;
-  }
-
-  /**
-   * Whether the put has several copies, and so many others had followed by then that its receipt may be gone. Only other
-   * hedges evict the mark of a hedge.
-   */
-  mayBeForgotten(operation: number, byMs: number): boolean {
-    const [first, ...later] = this.eventsOfOperation(operation);
-    if (first === undefined || later.length === 0) return false;
-    const request = this.byOperation.get(operation);
-    const sinceMs = request?.invokedMs ?? 0;
-    const acknowledged = request === undefined ? [] : this.acknowledgedEvents(request);
-    const isHedge = ({ write }: WriteEvent): boolean => write?.attempt === 'retry';
-    const hasMark = later.length === 1 && acknowledged.length === 1 && acknowledged.every(isHedge);
-    const others = this.eventsOf(first.key).filter(
-      (one) => isForwarded(one) && (!hasMark || isHedge(one)) && one.atMs >= sinceMs && one.atMs <= byMs,
-    );
-    return new Set(others.map((event) => event.operation)).size > (hasMark ? MARKED_KEPT : RECEIPTS_KEPT);
   }
 }
 

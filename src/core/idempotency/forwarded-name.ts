@@ -1,14 +1,12 @@
 /**
- * The name that a node gives a put without an `Idempotency-Key`, before it forwards the put to one or more owners.
+ * Legacy: the name that release 0.13.0 gives a put without an `Idempotency-Key`, which it may forward to several owners.
+ * Both releases must merge the receipts of such puts alike. This can go once no upgrade starts from that release.
  *
  * Stored format: `GENERATED_PREFIX`, the put's timeout in decimal seconds, a space, and a unique text. No copy of the
- * put is stored after that timeout, so it tells tombstones when to expire. A receipt has no field of its own for it.
+ * put is stored after that timeout, so it tells tombstones when to expire.
  */
 
 import { GENERATED_PREFIX } from '../versions/receipt.ts';
-
-export const forwardedName = (unique: string, timeoutMs: number): string =>
-  `${GENERATED_PREFIX}${Math.ceil(timeoutMs / 1000)} ${unique.replace(GENERATED_PREFIX, '')}`;
 
 export const isForwardedName = (name: string): boolean => name.startsWith(GENERATED_PREFIX);
 

@@ -1,9 +1,8 @@
 import { expect, it } from 'vitest';
 import { dotOf } from '../causality/dot.ts';
 import type { Timestamp } from '../causality/timestamp.ts';
-import { EncodedReceipt } from '../versions/receipt.ts';
-import { forwardedName } from './forwarded-name.ts';
-import { isInherited, keptAsRetries, latestReceipts } from './receipts.ts';
+import { EncodedReceipt, GENERATED_PREFIX } from '../versions/receipt.ts';
+import { isInherited, keptUntilSpent, latestReceipts } from './receipts.ts';
 
 const SORTS = ['client', 'retry', 'forwarded', 'hedge'] as const;
 type Sort = (typeof SORTS)[number];
@@ -11,7 +10,7 @@ type Sort = (typeof SORTS)[number];
 function receipt(sort: Sort, time: number): EncodedReceipt {
   const isGenerated = sort === 'forwarded' || sort === 'hedge';
   return EncodedReceipt.of({
-    idempotencyKey: isGenerated ? forwardedName(`${time}`, 2000) : `${time}`,
+    idempotencyKey: isGenerated ? `${GENERATED_PREFIX}2 ${time}` : `${time}`,
     isRetry: sort === 'retry' || sort === 'hedge',
     ...{ tag: 0, dot: dotOf(1, 1, time), timestamp: time as Timestamp },
   });
@@ -41,13 +40,10 @@ it.each(SORTS.flatMap((sort) => SORTS.map((other) => [sort, other] as const)))(
   },
 );
 
-it.each(['retry', 'hedge'] as const)(
-  'the receipts of %s writes beyond the latest eight stay by their marks',
-  (sort) => {
-    const receipts = later(sort, 12);
-    expect(keptAsRetries(receipts)).toEqual(receipts.slice(8));
-  },
-);
+it('all receipts can be spent, except the latest eight with the name of a client', () => {
+  const [generated, retries] = [later('forwarded', 3), later('retry', 12)];
+  expect(keptUntilSpent([...generated, ...retries])).toEqual([...generated, ...retries.slice(8)]);
+});
 
 it.each([
   ['retry', 'client', 'hedge'],

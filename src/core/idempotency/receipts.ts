@@ -101,19 +101,10 @@ function quotaOfEachSort(quota: number, markedQuota: number): (receipt: EncodedR
   };
 }
 
-/**
- * Whether the hedge of a put with a client's name may get a mark, which is the same as that of a retry. Why not always?
- * After 64 callers have retried, the next hedge would evict a retry, whose abandoned attempt could erase a later value.
- * The marks of earlier hedges count too, since nothing tells them from those of retries.
- */
-export const hasFewRetries = (receipts = NO_RECEIPTS): boolean =>
-  receipts.filter(({ isRetry, isGenerated }) => isRetry && !isGenerated).length < RECEIPTS_KEPT;
-
-/** Those of a write's inherited receipts that stay only because of their marks. */
-export function keptAsRetries(inherited: readonly EncodedReceipt[]): readonly EncodedReceipt[] {
-  if (inherited.length <= RECEIPTS_KEPT) return NO_RECEIPTS;
-  const staysAnyway = quotaOfEachSort(RECEIPTS_KEPT, 0);
-  return inherited.filter((receipt) => !staysAnyway(receipt));
+/** Those of a write's inherited receipts that go once they are spent: all but the latest with a client's name. */
+export function keptUntilSpent(inherited: readonly EncodedReceipt[]): readonly EncodedReceipt[] {
+  let clients = 0;
+  return inherited.filter(({ isGenerated }) => isGenerated || clients++ >= RECEIPTS_KEPT);
 }
 
 /** Whether later siblings have the receipts of one that goes (law 2). Otherwise they must stay without it. */

@@ -4,11 +4,10 @@ import { dot, versionOf } from '../../../test/support/causality.ts';
 import { formatDot } from '../causality/dot.ts';
 import { inOrder, type Sibling } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
-import { forwardedName } from '../idempotency/forwarded-name.ts';
 import { receiptsOf, receiptWith } from '../idempotency/receipts.ts';
 import { reduce, visible } from '../reduction/reduction.ts';
 import { LWW_FOREVER } from '../versions/kind.ts';
-import { EncodedReceipt } from '../versions/receipt.ts';
+import { EncodedReceipt, GENERATED_PREFIX } from '../versions/receipt.ts';
 import { ALL_ZONES, headOf, type Version } from '../versions/version.ts';
 import { deleteOfLosers, losersAmong } from './rank.ts';
 
@@ -96,8 +95,13 @@ describe('the delete of losers', () => {
   });
 });
 
-it("the receipts of forwarded puts never push out a client's", () => {
-  const forwarded = Array.from({ length: 20 }, (_, i) => receipt(forwardedName(`${i}`, 2000), `1.1.${i + 2}`, 30 - i));
+it('another put of the same rank beats both copies of a write or neither, whatever their dots', () => {
+  const [low, high, other] = [keyed('1.1.1', 5, 'a'), keyed('3.1.1', 5, 'a'), checked('2.1.1', 5)];
+  for (const copy of [low, high]) expect(losersAmong([copy, other])).toEqual([other]);
+});
+
+it("the receipts that release 0.13.0 has generated never push out a client's", () => {
+  const forwarded = Array.from({ length: 20 }, (_, i) => receipt(`${GENERATED_PREFIX}2 ${i}`, `1.1.${i + 2}`, 30 - i));
   const kept = receiptsOf([put('2.1.1', 40, { receipts: [...forwarded, receipt('a', '1.1.1', 1)] })]);
   expect(kept).toEqual([...forwarded.slice(0, 8), receipt('a', '1.1.1', 1)]);
 });

@@ -2,7 +2,6 @@ import type { TokenMac } from '../../core/contexts/context-token.ts';
 import { HedgeDelay } from '../../core/hedging/hedge-delay.ts';
 import { withPageKeys } from '../../core/pages/page-keys.ts';
 import { partitioner } from '../../core/ring/partitioner.ts';
-import { idempotencyKeyGenerator } from '../../features/linearizable/paxos/linearizable-write.ts';
 import { CallBatcher } from '../../platform/rpc/call-batcher.ts';
 import type { Calls } from '../../platform/rpc/calls.ts';
 import { type ClusterDeps, type CoordinatorDeps, requireView } from '../../replication/coordinator/coordinator-deps.ts';
@@ -31,7 +30,7 @@ export type CoordinatorLayer = ReturnType<typeof createCoordinatorLayer>;
 
 /** The components that coordinate the requests of clients. */
 export function createCoordinatorLayer(base: NodeBase, replica: ReplicaLayer, calls: Calls) {
-  const { self, clock, random } = base.common;
+  const { self, clock } = base.common;
   const { fallback, versions, summaries, ingest } = replica;
   const readRepairs = new ReadRepairs({ self, calls, clock, ingest });
   const { deps, distances } = createSharedDeps(base, replica, calls);
@@ -40,7 +39,7 @@ export function createCoordinatorLayer(base: NodeBase, replica: ReplicaLayer, ca
     ...storing,
     versions,
     writeChannels: writeChannels(storing),
-    unique: idempotencyKeyGenerator(() => random.bytes(6)),
+    isSuspect: (node) => deps.hedges.isSuspect(node, clock.monotonicMs()),
     touchedBuckets: new TouchedBuckets(base.membership),
     counts: { unchecked: 0, hedged: 0 },
   };

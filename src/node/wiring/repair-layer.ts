@@ -112,7 +112,7 @@ export function createRepairLayer(
   calls.serve(SEND_MISSING, missingHandler(handlerDeps));
   calls.serve(COMPARE, compareHandler(handlerDeps));
   const incoming = () => incomingTransfers({ ...deps, steps });
-  const spentReceipts = new SpentReceipts({ ...deps, peerClocks }, stability);
+  const spentReceipts = new SpentReceipts({ peerClocks }, stability);
   return { expiry, spentReceipts, antiEntropy, deletePush: new DeletePush(deps), handoff, incoming };
 }
 

@@ -306,11 +306,12 @@ describe('a write that another owner has to coordinate', () => {
     expect(forwards).toEqual([]);
   });
 
-  it('is also sent to the next owner if the first is unresponsive, and leaves one value if both store it (hedge-same-write)', async () => {
+  it('is also sent to the next owner if it is a delete and the first is unresponsive (hedge-same-write)', async () => {
     const { context } = await write(owner(1), put(key, 'before', { w: 'all' }));
     cluster.pause(owner(0));
-    await write(asked, put(key, 'v', { context }));
+    await write(asked, remove(key, { context }));
     expect(forwards.map(({ to }) => to)).toEqual([owner(0), owner(1)]);
+    await write(owner(1), put(key, 'v'));
     cluster.resume(owner(0));
     await cluster.pass(50);
     for (const id of ownersOf(key))

@@ -143,17 +143,17 @@ describe('if an owner sends heartbeats but does not reply to calls', () => {
       loses(from, to, message) || (to === owner(0) && requestMethod(message) === METHOD.store);
   });
 
-  it('no write is lost, and once a call has timed out, the next ones go straight to other owners', async () => {
-    await write(fallback(0), { timeoutMs: 1500 });
+  it('once a put has timed out, the next ones go straight to other owners', async () => {
+    await expect(write(fallback(0), { timeoutMs: 1500 })).rejects.toMatchObject({ details: { outcome: 'unknown' } });
     await cluster.pass(1500);
     expect(seenAs(fallback(0), owner(0))).toBe('suspect');
     for (let i = 0; i < 3; i++) await write(fallback(0), { timeoutMs: 100 });
-    expect(forwards).toEqual([owner(0), owner(1), owner(1), owner(1), owner(1)]);
+    expect(forwards).toEqual([owner(0), owner(1), owner(1), owner(1)]);
     expect(valuesOf(await cluster.settle(api(owner(0)).keys.get(get(KEY))))).toEqual(['v']);
   });
 
   it('requests with short timeouts do not make it suspect', async () => {
-    for (let i = 0; i < 3; i++) await write(fallback(0), { timeoutMs: 500 });
+    for (let i = 0; i < 3; i++) await expect(write(fallback(0), { timeoutMs: 500 })).rejects.toThrow('in time');
     await cluster.pass(500);
     expect(seenAs(fallback(0), owner(0))).toBe('up');
   });

@@ -19,15 +19,25 @@ async function start(options: InProcessOptions = {}, conflict: 'siblings' | 'lww
   const owners = api('n1').ringOf('b', 'k').owners as readonly string[] as [string, string, string, ...string[]];
   const read = (node: string, r: 1 | 'all' | 'local_quorum' = 'all') =>
     cluster.settle(api(node).keys.get(get('k', { r })));
+  const stranger = cluster.ids.find((id) => !owners.includes(id)) ?? '';
   const links = (one: readonly string[]) =>
     one.flatMap((a) => cluster.ids.filter((b) => !one.includes(b)).map((b) => [a, b] as const));
   return {
     cluster,
     owners,
     read,
-    stranger: cluster.ids.find((id) => !owners.includes(id)) ?? '',
+    stranger,
     begin: (node: string, request: WriteRequest) => api(node).keys.write(request),
     write: (node: string, request: WriteRequest) => cluster.settle(api(node).keys.write(request)),
+    /** Abandons a put that the stranger forwards to the first owner, and retries it at the second owner. */
+    async forwardAndRetry(timeoutMs = 2000) {
+      const request = put('k', 'retried', { idempotencyKey: 'a', timeoutMs });
+      api(stranger)
+        .keys.write({ ...request, ageMs: 0 })
+        .catch(() => {});
+      await cluster.pass(100);
+      return cluster.settle(api(owners[1]).keys.write({ ...request, ageMs: 100 }));
+    },
     /** Cuts these nodes off from the others. The returned function connects them again. */
     async isolate(...nodes: string[]) {
       for (const [a, b] of links(nodes)) cluster.cut(a, b);
@@ -331,38 +341,35 @@ describe('local_quorum', () => {
 });
 
 describe('a node that is not an owner (hedge-same-write)', () => {
-  it.each(['siblings', 'lww'] as const)(
-    'does not replace later writes with a late hedged request (%s)',
-    async (conflict) => {
-      const { cluster, owners, stranger, write, settled } = await start({ nodes: 4, zones: 1 }, conflict);
-      const held: Uint8Array[] = [];
-      cluster.loses = (_, to, message) =>
-        to === owners[0] &&
-        requestMethod(message) !== METHOD.summary &&
-        (requestMethod(message) !== METHOD.store || held.push(Uint8Array.from(message)) > 0);
-      await write(stranger, put('k', 'hedged'));
-      await write(owners[1], put('k', 'later'));
-      cluster.loses = (_, __, message) => REPAIRS.includes(requestMethod(message));
-      expect(held).toHaveLength(1);
-      for (const message of held) cluster.send(stranger, owners[0], message);
-      await cluster.pass(10);
-      expect(await settled()).toEqual(['later']);
-    },
-  );
+  it('does not replace later writes with the late copy of an LWW put', async () => {
+    const { cluster, owners, stranger, write, settled } = await start({ nodes: 4, zones: 1 }, 'lww');
+    const held: Uint8Array[] = [];
+    cluster.loses = (_, to, message) =>
+      to === owners[0] &&
+      requestMethod(message) !== METHOD.summary &&
+      (requestMethod(message) !== METHOD.store || held.push(Uint8Array.from(message)) > 0);
+    await write(stranger, put('k', 'hedged'));
+    await write(owners[1], put('k', 'later'));
+    cluster.loses = (_, __, message) => REPAIRS.includes(requestMethod(message));
+    expect(held).toHaveLength(1);
+    for (const message of held) cluster.send(stranger, owners[0], message);
+    await cluster.pass(10);
+    expect(await settled()).toEqual(['later']);
+  });
 
   describe.each([
     ['a put', put('k', 'later'), ['later']],
     ['a delete', remove('k'), []],
-  ])('leaves no copy of its put after %s that follows', (_, request, left) => {
+  ])('leaves no copy of a retried put after %s that follows', (_, request, left) => {
     it('long after the timeout, if a paused owner holds that copy', async () => {
-      const { cluster, owners, stranger, write, read, settled } = await start({ nodes: 4, zones: 1 });
+      const { cluster, owners, stranger, write, forwardAndRetry, read, settled } = await start({ nodes: 4, zones: 1 });
       const [slow, other] = owners;
       cluster.loses = (from, to, message) =>
         (from === slow && to !== stranger) ||
         (to === slow && from !== stranger) ||
         requestMethod(message) === METHOD.hint;
-      const { context } = await write(stranger, put('k', 'hedged', { sloppy: false }));
-      expect(valuesOf(await read(slow, 1))).toEqual(['hedged']);
+      const { context } = await forwardAndRetry();
+      expect(valuesOf(await read(slow, 1))).toEqual(['retried']);
       cluster.pause(slow);
       await cluster.pass(20_000);
       await write(other, { ...request, context });
@@ -372,12 +379,12 @@ describe('a node that is not an owner (hedge-same-write)', () => {
     });
 
     it('a jump of all clocks past the timeout, if that copy is in flight', async () => {
-      const { cluster, owners, stranger, write, settled } = await start({ nodes: 4, zones: 1 });
+      const { cluster, owners, stranger, write, forwardAndRetry, settled } = await start({ nodes: 4, zones: 1 });
       const [slow, other] = owners;
       const held: Uint8Array[] = [];
       cluster.loses = (_, to, message) =>
         to === slow && requestMethod(message) === METHOD.store && held.push(Uint8Array.from(message)) > 0;
-      const { context } = await write(stranger, put('k', 'hedged', { timeoutMs: 10_000 }));
+      const { context } = await forwardAndRetry(10_000);
       for (const id of cluster.ids) cluster.wallAheadMs.set(id, 60_000);
       await cluster.pass(5000);
       await write(other, { ...request, context, w: 'all' });
@@ -388,17 +395,17 @@ describe('a node that is not an owner (hedge-same-write)', () => {
     });
   });
 
-  describe.each([undefined, 'a'])('keeps its put (key %s) deleted if all clocks then jump ahead', (idempotencyKey) => {
+  describe('keeps a retried put deleted if all clocks then jump ahead', () => {
     const HOUR_MS = 3_600_000;
 
     it.each([HOUR_MS, 0])('while a copy is in flight, which arrives when they are %i ms ahead', async (aheadMs) => {
-      const { cluster, owners, stranger, write, settled } = await start({ nodes: 4, zones: 1 });
+      const { cluster, owners, stranger, write, forwardAndRetry, settled } = await start({ nodes: 4, zones: 1 });
       const [slow, other] = owners;
       await cluster.pass(65_000);
       const held: Uint8Array[] = [];
       cluster.loses = (_, to, message) =>
         to === slow && requestMethod(message) === METHOD.store && held.push(Uint8Array.from(message)) > 0;
-      const { context } = await write(stranger, put('k', 'hedged', { timeoutMs: 30_000, idempotencyKey }));
+      const { context } = await forwardAndRetry(30_000);
       await write(other, remove('k', { context, w: 'all' }));
       for (const ms of [HOUR_MS, aheadMs]) {
         for (const id of cluster.ids) cluster.wallAheadMs.set(id, ms);
@@ -411,15 +418,15 @@ describe('a node that is not an owner (hedge-same-write)', () => {
     });
 
     it('while an owner has stored a copy that no sync has fetched', async () => {
-      const { cluster, owners, stranger, write, read, settled } = await start({ nodes: 4, zones: 1 });
+      const { cluster, owners, write, forwardAndRetry, read, settled } = await start({ nodes: 4, zones: 1 });
       const [slow, other] = owners;
       await cluster.pass(65_000);
       cluster.loses = (from, to, message) =>
         REPAIRS.includes(requestMethod(message)) ||
         ((from === slow || to === slow) && requestMethod(message) === METHOD.replicate);
-      const { context } = await write(stranger, put('k', 'hedged', { sloppy: false, idempotencyKey }));
+      const { context } = await forwardAndRetry();
       await write(other, remove('k', { context, sloppy: false }));
-      expect(valuesOf(await read(slow, 1))).toEqual(['hedged']);
+      expect(valuesOf(await read(slow, 1))).toEqual(['retried']);
       for (const id of cluster.ids) cluster.wallAheadMs.set(id, HOUR_MS);
       await cluster.pass(5000);
       expect(await settled()).toEqual([]);

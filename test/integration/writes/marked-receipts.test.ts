@@ -1,4 +1,4 @@
-/** Many earlier copies of puts appear late, after retries by clients or hedges by a node (rule retries-stay-remembered). */
+/** Many earlier copies of puts appear late, after their retries (rule retries-stay-remembered). */
 import { describe, expect, it } from 'vitest';
 import { decodeContainer } from '../../../src/core/causality/container.ts';
 import { objectKey, partition } from '../../../src/core/ids.ts';
@@ -43,12 +43,14 @@ async function start() {
       cutOff();
       for (const i of times(callers)) await write(other, keyed(`c${i}`, 500));
     },
-    /** The stalled owner stores a forwarded put, and another owner its hedge. */
-    async hedge(request = put('k', 'hedged')) {
+    /** The stalled owner stores a forwarded put, and another owner the retry that the same node forwards. */
+    async forwardAndRetry() {
+      const { context } = await write(other, put('k', 'old', { w: 'all' }));
       withholdWrites();
-      await write(outsider, request);
+      await errorOf(write(outsider, keyed('forwarded', 0, { context, timeoutMs: 20 })));
       expect(receiptsAt(stalled).flat()).toHaveLength(1);
       cutOff();
+      await write(outsider, keyed('forwarded', 500, { context }));
     },
     async heal() {
       cluster.loses = () => false;
@@ -64,8 +66,7 @@ type Started = Awaited<ReturnType<typeof start>>;
 
 describe.each([
   ['48 abandoned attempts', ({ abandonAndRetry }: Started) => abandonAndRetry(48)],
-  ['the first copy of a hedged put', ({ hedge }: Started) => hedge()],
-  ['the first copy of a hedged put with a key', ({ hedge, keyed }: Started) => hedge(keyed('hedged', 0))],
+  ['a forwarded first attempt', ({ forwardAndRetry }: Started) => forwardAndRetry()],
 ])('%s', (_, leaveCopies) => {
   async function afterLaterWrites(last = remove('k')) {
     const started = await start();
@@ -130,12 +131,12 @@ it('a write whose coordinator has missed the retries, and whose context names fe
   expect(await read(2, other)).toEqual(['last']);
 });
 
-it('only the hedge of a forwarded put has a mark, which goes once no copy can arrive', async () => {
-  const { cluster, other, outsider, write, hedge, heal, receiptsAt } = await start();
+it('the mark of a retry goes once no copy can arrive', async () => {
+  const { cluster, other, outsider, write, keyed, forwardAndRetry, heal, receiptsAt } = await start();
   const marks = () => receiptsAt(other).flatMap((all) => all.filter(({ isRetry }) => isRetry)).length;
-  await hedge();
+  await forwardAndRetry();
   await heal();
-  for (const i of times(12)) await write(outsider, put('k', `${i}`, { w: 'all' }));
+  for (const i of times(12)) await write(outsider, keyed(`${i}`, 0, { w: 'all' }));
   expect(marks()).toBe(1);
   // The first put asks for the proof, and the second one finds it.
   for (const ms of [660_000, 6000]) {
@@ -143,33 +144,4 @@ it('only the hedge of a forwarded put has a mark, which goes once no copy can ar
     await write(outsider, put('k', 'later', { w: 'all' }));
   }
   expect(marks()).toBe(0);
-});
-
-it.each([
-  ['without a key', 1 + 1 + 64, () => ({})],
-  ['with a key', 8, (i: number) => ({ idempotencyKey: `put ${i}`, ageMs: 0 })],
-])('hedges of puts %s never push out the retry of a client', async (_, marks, optionsOf) => {
-  const { other, outsider, write, keyed, read, cluster, receiptsAt } = await start();
-  await write(other, keyed('retried', 500));
-  for (const i of times(9)) await write(other, keyed(`keyed ${i}`, 0));
-  // The first owner that is asked never hears of a put, so each one is hedged.
-  let hasLost = false;
-  cluster.loses = (from, _, message) => {
-    if (from !== outsider || requestMethod(message) !== METHOD.store || hasLost) return false;
-    hasLost = true;
-    return true;
-  };
-  for (const i of times(70)) {
-    hasLost = false;
-    await write(outsider, put('k', `${i}`, { timeoutMs: 10_000, ...optionsOf(i) }));
-  }
-  cluster.loses = () => false;
-  await cluster.pass(100);
-  expect(
-    receiptsAt(other)
-      .flat()
-      .filter((one) => one.isRetry),
-  ).toHaveLength(marks);
-  await write(other, keyed('retried', 0));
-  expect(await read()).toEqual(['69']);
 });

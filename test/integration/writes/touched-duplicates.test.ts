@@ -27,29 +27,31 @@ describe.each(['siblings', 'lww'] as const)(
       await cluster.pass(2 * TTL_MS);
       expect(valuesOf(await read('k', second, { r: 'all' }))).toEqual(['v']);
     });
+  },
+);
 
-    it.each([
-      { isDeleted: false, values: ['v'] },
-      { isDeleted: true, values: [] },
-    ])('that a hedged request left, and returns $values if deleted is $isDeleted', async ({ isDeleted, values }) => {
-      const { cluster, api, write, read } = await startWithBucket({ conflict }, { nodes: 4, partitions: 8 });
-      // The copy of the first owner wins, since it has the highest dot.
-      const key =
-        Array.from({ length: 100 }, (_, i) => `k${i}`).find((one) => api('n1').ringOf('b', one).owners[0] === 'n4') ??
-        '';
-      const { owners, partition } = api('n1').ringOf('b', key);
-      const outsider = cluster.ids.find((id) => !owners.includes(id));
-      const hasCopy = () => cluster.store('n4').read(partition, objectKey('b', key)) !== undefined;
-      cluster.loses = (from, to) => (from === 'n4' || to === 'n4') && hasCopy();
-      await write(put(key, 'v', { ttlMs: TTL_MS }), outsider);
-      expect(hasCopy()).toBe(true);
-      await cluster.pass(4000);
-      await write(touch(key, HOUR_MS), outsider);
-      if (isDeleted) await write(remove(key), outsider);
-      await cluster.pass(2 * TTL_MS);
-      cluster.loses = () => false;
-      await cluster.pass(TTL_MS);
-      for (const owner of owners) expect(valuesOf(await read(key, owner, { r: 1 }))).toEqual(values);
-    });
+it.each([
+  { isDeleted: false, values: ['v'] },
+  { isDeleted: true, values: [] },
+])(
+  'with lww, a touch survives the copy that a hedge has left, and returns $values if deleted is $isDeleted',
+  async ({ isDeleted, values }) => {
+    const { cluster, api, write, read } = await startWithBucket({ conflict: 'lww' }, { nodes: 4, partitions: 8 });
+    // The copy of the first owner wins, since it has the highest dot.
+    const key =
+      Array.from({ length: 100 }, (_, i) => `k${i}`).find((one) => api('n1').ringOf('b', one).owners[0] === 'n4') ?? '';
+    const { owners, partition } = api('n1').ringOf('b', key);
+    const outsider = cluster.ids.find((id) => !owners.includes(id));
+    const hasCopy = () => cluster.store('n4').read(partition, objectKey('b', key)) !== undefined;
+    cluster.loses = (from, to) => (from === 'n4' || to === 'n4') && hasCopy();
+    await write(put(key, 'v', { ttlMs: TTL_MS }), outsider);
+    expect(hasCopy()).toBe(true);
+    await cluster.pass(4000);
+    await write(touch(key, HOUR_MS), outsider);
+    if (isDeleted) await write(remove(key), outsider);
+    await cluster.pass(2 * TTL_MS);
+    cluster.loses = () => false;
+    await cluster.pass(TTL_MS);
+    for (const owner of owners) expect(valuesOf(await read(key, owner, { r: 1 }))).toEqual(values);
   },
 );

@@ -104,7 +104,7 @@ export class CopyWatch {
     if (store === undefined) return endedMs >= atMs;
     if (hasDot(store.causalClock(partition), dot) || disk.weather.readErrors > 0) return true;
     const stored = readable(store, event);
-    // An owner may acknowledge a hedge by the receipt of a later write, which has replaced a copy that it never got.
+    // An owner may acknowledge a retry by the receipt of a later write, which has replaced a copy that it never got.
     if (stored === undefined || hasDot(stored.context, dot)) return true;
     return hasLaterBallot(stored, event) || this.hasHint(store, event);
   }

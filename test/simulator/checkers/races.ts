@@ -15,8 +15,6 @@ import { ownedContainers } from './stored-data.ts';
 
 /** Timestamps count whole milliseconds. */
 const RESOLUTION_MS = 2;
-/** As docs/reference/retries.md states it. */
-const RECEIPTS_KEPT = 8;
 
 /**
  * The promises about racing writes, judged only by what clients did and saw, and by when a majority of the owners had a
@@ -29,7 +27,7 @@ const RECEIPTS_KEPT = 8;
  *   complete.
  * - `back`: A value is gone if a write had it in its context, or if a blind write with a majority to read began after a
  *   majority had acknowledged it.
- * - `twice`: No read shows a write twice.
+ * - `twice`: No read shows a write twice, and a put that may leave siblings is stored at most once for each attempt.
  * - `racing puts`: No read shows two blind puts that each had a majority to read, unless one was stored again.
  * - `flips`: A put without an `Idempotency-Key` that was shown, and then not shown, is never shown again.
  */
@@ -119,7 +117,7 @@ class RaceChecker {
       this.simulation.tally.judged('back');
       for (const later of this.dueIn(read).filter((write) => replaces(write, put))) {
         const what = `${read.name} shows ${describeWrite(put)}, which ${describeWrite(later)} has replaced`;
-        this.report('back', what, this.whyNew(put) ?? this.whyForgotten(put) ?? this.whyKept(put, later));
+        this.report('back', what, this.whyNew(put) ?? this.whyKept(put, later));
       }
     }
   }
@@ -136,13 +134,15 @@ class RaceChecker {
     const again = reads.find(({ beganMs, shown }) => beganMs > goneMs && shown.includes(put));
     if (again === undefined) return;
     const what = `${again.name} shows ${describeWrite(put)} again, which was gone at ${goneMs.toFixed(2)}`;
-    this.report('flips', what, this.whyForgotten(put));
+    this.report('flips', what);
   }
 
   private checkOutcome(write: RacingWrite): void {
     if (write.attempts.some(isInFlight)) this.report('liveness', `${describeWrite(write)} was never answered`);
     if (!mayBeApplied(write) && write.copies.length > 0)
       this.report('refusals', `${describeWrite(write)} was said not to be applied, but was stored`);
+    if (!this.race.isLww && write.operation.kind === 'put' && write.copies.length > write.attempts.length)
+      this.report('twice', `${describeWrite(write)} was stored as ${write.copies.map(formatDot).join(' and ')}`);
   }
 
   /** The writes that may have had an effect when the read ended. */
@@ -159,26 +159,7 @@ class RaceChecker {
 
   /** Why a blind put may stay beside another one. */
   private whySibling(put: RacingWrite): Excuse | undefined {
-    return this.whyUnchecked(put) ?? this.whyForgotten(put) ?? (mayHaveRaced(put) ? 'a retry raced' : undefined);
-  }
-
-  /**
-   * The mark of a hedge removes earlier copies. Only eight receipts guard against a hedge that is late itself. Puts with
-   * an `Idempotency-Key` and without one are counted apart.
-   */
-  private whyForgotten(put: RacingWrite): Excuse | undefined {
-    // The retry of a client has the same mark, but is no hedge.
-    if ((put.operation.retries ?? []).length > 0) return undefined;
-    const isLate = (hedge: Dot): boolean => !put.contexts.some((context) => hasDot(context, hedge));
-    const hedges = this.simulation.racing.events.filter(
-      ({ key, dot, write }) =>
-        key === this.race.key && write?.attempt === 'retry' && put.copies.some((copy) => sameDot(copy, dot)),
-    );
-    const later = this.race.writes.filter(
-      (other) => other !== put && isKeyed(other) === isKeyed(put) && endOf(other) >= put.beganMs,
-    );
-    const isForgotten = hedges.some(({ dot }) => isLate(dot)) && later.length > RECEIPTS_KEPT;
-    return isForgotten ? 'eight later puts were forwarded' : undefined;
+    return this.whyUnchecked(put) ?? (mayHaveRaced(put) ? 'a retry raced' : undefined);
   }
 
   /** Why a put may outlive a write that should have replaced it. */

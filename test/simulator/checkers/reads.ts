@@ -131,16 +131,7 @@ class ReadsOfKey {
     for (const { value } of siblings) {
       const isTwice = siblings.filter((other) => other.value === value).length > 1;
       this.simulation.tally.judged('siblings');
-      if (isTwice) {
-        const { history } = this.simulation;
-        const isForgotten = history.mayBeForgotten(Number(value), request.completedMs ?? Infinity);
-        this.report(
-          'twice',
-          request,
-          `shows ${value} twice`,
-          isForgotten ? 'eight later puts were forwarded' : undefined,
-        );
-      }
+      if (isTwice) this.report('twice', request, `shows ${value} twice`);
       const sent = this.simulation.history.requestOf(Number(value))?.sent;
       const covered = siblings.find(({ dot }) => sent !== undefined && hasDot(sent, dot));
       if (covered !== undefined)

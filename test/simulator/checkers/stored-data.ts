@@ -18,7 +18,6 @@ import { dotName } from '../history.ts';
 import type { Simulation } from '../simulation.ts';
 import { isRacing } from '../workloads/racing-clients.ts';
 import type { Machine } from '../world/machine.ts';
-import { isForwarded } from '../world/observed-store.ts';
 
 export interface OwnedContainer {
   readonly machine: Machine;
@@ -179,10 +178,7 @@ function siblings({ stored }: OwnedContainer): string {
     .join(', ');
 }
 
-/**
- * Rule unique-dots: a dot is minted once, ever, and names one value. Rule hedge-same-write: a put has one dot, unless a
- * node that is no owner has named it and forwarded it.
- */
+/** Rule unique-dots: a dot is minted once, ever, and names one value. Rule forward-once: a put has one dot. */
 export function checkMinting(simulation: Simulation): void {
   for (const { dot, key, partition } of simulation.history.mintedTwice) {
     simulation.violated(
@@ -197,7 +193,7 @@ export function checkMinting(simulation: Simulation): void {
     const { operation, dot, key } = event;
     if (operation === undefined) continue;
     const earlier = dots.get(operation);
-    if (earlier !== undefined && !isForwarded(event)) {
+    if (earlier !== undefined) {
       simulation.violated('minting', `${key}: #${operation} was written twice, as ${earlier} and as ${formatDot(dot)}`);
     }
     dots.set(operation, formatDot(dot));

@@ -182,9 +182,7 @@ function checkRead(
     if (replaced === undefined) continue;
     const { operation, node } = replaced.request;
     const what = `#${read.operation.id} at ${read.node} shows #${value}, acknowledged before the blind ${operation.kind}`;
-    const isForgotten = simulation.history.mayBeForgotten(Number(value), read.completedMs ?? Infinity);
-    const excuse = isForgotten ? 'eight later puts were forwarded' : undefined;
-    simulation.violatedUnless(excuse, 'blind writes', `${read.key}: ${what} #${operation.id} at ${node} began`);
+    simulation.violated('blind writes', `${read.key}: ${what} #${operation.id} at ${node} began`);
   }
 }
 

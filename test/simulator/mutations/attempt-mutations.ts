@@ -1,6 +1,7 @@
 import type { Mutation } from './mutation.ts';
 
 const ABANDONED = 'test/integration/writes/abandoned-attempts.test.ts';
+const FORWARDED = 'test/integration/writes/forwarded-puts.test.ts';
 const FINAL = { rule: 'final-timestamps', test: ABANDONED } as const;
 const TWINS = { rule: 'attempts-end-together', test: 'src/core/crdt/duplicate-entries.slow.test.ts' } as const;
 const RETRIES = { rule: 'retries-stay-remembered', test: ABANDONED } as const;
@@ -126,25 +127,28 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
     ...MARKS,
   },
   {
-    name: 'the hedge of a forwarded put has no mark',
+    name: 'a forwarded retry with a context goes to the silent owner again',
+    rule: 'forward-once',
     file: 'replication/coordinator/write/write-machine.js',
-    find: 'if (this.isOwnRetry)',
-    replace: 'if (false)',
-    ...MARKS,
+    find: '|| this.isForwardedRetry',
+    replace: '',
+    test: FORWARDED,
   },
   {
-    name: 'the hedge of a put with an Idempotency-Key has no mark',
+    name: 'a put goes to an owner that has not replied to its read',
+    rule: 'forward-once',
     file: 'replication/coordinator/write/write-machine.js',
-    find: 'hasFewRetries(this.write.receipts)',
-    replace: 'false',
-    ...MARKS,
+    find: 'this.responsiveOwner(plan) ?? next',
+    replace: 'next',
+    test: FORWARDED,
   },
   {
-    name: 'the hedges of puts with an Idempotency-Key push out retries',
+    name: 'a put waits for a suspected owner until its timeout',
+    rule: 'forward-once',
     file: 'replication/coordinator/write/write-machine.js',
-    find: 'hasFewRetries(this.write.receipts)',
+    find: '!this.queries.isSuspect(coordinator)',
     replace: 'true',
-    ...MARKS,
+    test: FORWARDED,
   },
   {
     name: 'the marks of forwarded puts push out those of clients',
@@ -167,24 +171,6 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
     find: 'MARKED_KEPT = 64',
     replace: 'MARKED_KEPT = 8',
     checkers: ['back', 'lost', 'empty', 'racing puts'],
-    ...SIMULATED,
-  },
-  {
-    name: 'in a simulation, the hedge of a forwarded put has no mark',
-    rule: 'retries-stay-remembered',
-    file: 'replication/replica/writes/new-versions.js',
-    find: "attempt === 'retry'",
-    replace: "attempt === 'retry' && !isForwardedName(idempotencyKey)",
-    checkers: ['back', 'flips', 'racing puts'],
-    ...SIMULATED,
-  },
-  {
-    name: 'in a simulation, the hedge of a put with an Idempotency-Key has no mark',
-    rule: 'retries-stay-remembered',
-    file: 'replication/coordinator/write/write-machine.js',
-    find: 'hasFewRetries(this.write.receipts)',
-    replace: 'false',
-    checkers: ['back', 'racing puts'],
     ...SIMULATED,
   },
   {

@@ -209,7 +209,7 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     name: 'an operation without an Idempotency-Key is forwarded to a second owner',
     rule: 'hedge-same-write',
     file: 'replication/coordinator/write/write-machine.js',
-    find: '(!this.isRepeatable && attempts.mayHaveStored)',
+    find: '(!this.isRepeatable(mode) && attempts.mayHaveStored)',
     replace: 'false',
     checkers: ['data types'],
     seedsMax: 20,

@@ -15,17 +15,20 @@ const KEYED = { retries: [], sendsAges: true } as const;
 
 type Operation = Omit<RacingOperation, 'id'>;
 
-/** For each stall, writes whose first copy appears after its retry or hedge, and after many later writes. */
+/** For each stall, writes whose first copy appears after its retry, and after many later writes. */
 export function drawAbandonedPuts(
   dice: Dice,
   shape: ClusterShape,
   stalls: readonly Stall[],
 ): readonly RacingOperation[] {
-  const draw = shape.nodes > shape.n ? drawForwarded : drawRetried;
-  return stalls.flatMap((stall, key) => draw(dice, shape, stall, key)).map((operation, id) => ({ id, ...operation }));
+  const retried = stalls.flatMap((stall, key) => drawRetried(dice, shape, stall, key));
+  const forwarded = stalls.flatMap((stall, at) =>
+    drawForwarded(dice, shape, stall, stalls.length + 2 * at * shape.nodes),
+  );
+  return [...retried, ...forwarded].map((operation, id) => ({ id, ...operation }));
 }
 
-/** One caller or many abandon a put or delete. Only if no node forwards: first attempts would be hedged too. */
+/** One caller or many abandon a put or delete. */
 function drawRetried(dice: Dice, { nodes }: ClusterShape, stall: Stall, key: number): readonly Operation[] {
   const { kind, node, atMs, forMs } = stall;
   const [other, afterMs] = [(node + dice.whole(1, nodes - 1)) % nodes, dice.whole(20, 60)];
@@ -45,23 +48,23 @@ function drawRetried(dice: Dice, { nodes }: ClusterShape, stall: Stall, key: num
   return [{ ...put, atMs: atMs - 100 }, ...abandoned, ...laterWrites(dice, put, atMs + afterMs + callers)];
 }
 
-/** Puts at another node, which hedges them if the stalled node is their first owner. Each node has two keys. */
-function drawForwarded(dice: Dice, { nodes }: ClusterShape, stall: Stall, key: number): readonly Operation[] {
-  if (!['paused', 'slow'].includes(stall.kind)) return [];
+/** Puts at the other nodes, which may forward them to the stalled one. Each node has two keys, from `firstKey` on. */
+function drawForwarded(dice: Dice, { nodes, n }: ClusterShape, stall: Stall, firstKey: number): readonly Operation[] {
+  if (nodes === n || !['paused', 'slow'].includes(stall.kind)) return [];
   const others = Array.from({ length: nodes }, (_, node) => node).filter((node) => node !== stall.node);
   const [beforeMs, laterMs] = [stall.atMs - 100, stall.atMs + 4 * WRITE_EVERY_MS];
   return others.flatMap((node) => {
-    const put = plainPut(2 * (key * nodes + node), node);
+    const put = plainPut(firstKey + 2 * node, node);
     const keyed = { ...put, ...KEYED, key: put.key + 1 };
     // A read during the stall would show that the owner is slow, and the put would avoid it. With a context, it reads
-    // nothing. With an `Idempotency-Key`, only the hedge of a blind put gets a mark, so that put reads just before.
+    // nothing. The blind put reads just before the stall, and its client retries it.
     const leadMs = LEAD_MS.least + (LEAD_MS.most - LEAD_MS.least) * dice.next();
     return [
       { ...put, atMs: beforeMs },
       { ...put, atMs: stall.atMs, context: 'earlier' } as const,
       ...laterWrites(dice, put, laterMs),
       { ...keyed, atMs: beforeMs },
-      { ...keyed, atMs: stall.atMs - leadMs },
+      { ...keyed, atMs: stall.atMs - leadMs, retries: [{ node, afterMs: dice.whole(20, 40) }] },
       // The late copy of a blind put loses to a later put, so only a delete shows it.
       ...laterWrites(dice, keyed, laterMs, 1),
     ];

@@ -48,9 +48,9 @@ export function drawRetryPlan(seed: number): Plan {
   const calls = new CallDrawer(dice, shape, habits);
   for (const stall of stalls) for (let count = 0; count < KEYS_OF_STALL; count++) calls.drawKey(stall);
   const faults = [...stalls.flatMap((stall) => faultsOf(dice, stall, shape)), ...drawTroubles(dice, shape, healMs)];
-  // Only a pause of a put's first owner causes a hedge, and the plan does not know the owners.
+  // Only a pause of its coordinator delays a forwarded put, and the plan does not know the owners.
   const pauses = shape.nodes > shape.n && dice.chance(0.5) ? pausesInTurn(dice, shape, healMs) : [];
-  faults.push(...pauses.flatMap((stall) => [...faultsOf(dice, stall, shape), ...missedHedge(dice, stall, shape)]));
+  faults.push(...pauses.flatMap((stall) => [...faultsOf(dice, stall, shape), ...missedRetry(dice, stall, shape)]));
   healMs += pauses.length * TURN_MS;
   return {
     ...{ seed, shape, healMs, isDense: true, hasLastingLinks: true, operations: [] },
@@ -69,8 +69,8 @@ function pausesInTurn(dice: Dice, { nodes }: ClusterShape, sinceMs: number): rea
   });
 }
 
-/** The paused owner has the first copy in its socket, and misses the hedge, whose replication would remove that copy. */
-function missedHedge(dice: Dice, { node, atMs, forMs }: Stall, { nodes }: ClusterShape): readonly Fault[] {
+/** The paused owner has the first copy in its socket, and misses the retry, whose replication would remove that copy. */
+function missedRetry(dice: Dice, { node, atMs, forMs }: Stall, { nodes }: ClusterShape): readonly Fault[] {
   return dice.chance(0.3) ? [] : [{ kind: 'cut', atMs: atMs + 3, links: linksOf(node, nodes), forMs, flapMs: 0 }];
 }
 

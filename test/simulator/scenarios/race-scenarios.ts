@@ -201,7 +201,7 @@ export const RACE_SCENARIOS: ReadonlyMap<string, Plan> = new Map([
     ),
   ],
   [
-    'a forwarded put reaches its first owner after its hedge was deleted',
+    'a forwarded put reaches its owner late, after a delete',
     race(
       [
         { atMs: 0, node: 1, kind: 'get' },
@@ -209,21 +209,6 @@ export const RACE_SCENARIOS: ReadonlyMap<string, Plan> = new Map([
         { atMs: 150, node: 1, kind: 'delete' },
       ],
       [lag('3>0', 10, 300)],
-      { nodes: 4 },
-    ),
-  ],
-  [
-    'an owner is cut off with its copy of a forwarded put, whose hedge is deleted long after its timeout',
-    race(
-      [
-        { atMs: 0, node: 1, kind: 'get' },
-        { atMs: 20, node: 3, kind: 'put', context: 0 },
-        // With each of these writes, the owner tries to prove that the receipt is spent.
-        { atMs: 3000, node: 1, kind: 'put' },
-        { atMs: 10_000, node: 1, kind: 'put' },
-        { atMs: 17_000, node: 1, kind: 'delete' },
-      ],
-      [cut('0>1 0>2 1>0 2>0', 10, 17_500)],
       { nodes: 4 },
     ),
   ],
@@ -236,19 +221,6 @@ export const RACE_SCENARIOS: ReadonlyMap<string, Plan> = new Map([
       ],
       [cut('0>1 1>0 0>2 1>2', 10, 400)],
       { zones: 3 },
-    ),
-  ],
-  [
-    'two puts get the same timestamp, and one of them is hedged',
-    race(
-      [
-        { atMs: 20, node: 3, kind: 'put' },
-        { atMs: 20.3, node: 0, kind: 'put' },
-        // Its timestamp lies in the future, so both puts get the one that follows it.
-        { atMs: 0, node: 0, kind: 'put' },
-      ],
-      [lag('0>1 0>2 0>3', 20.4, 220.4)],
-      { nodes: 4, clocks: ahead(4, 0, 400) },
     ),
   ],
 ]);

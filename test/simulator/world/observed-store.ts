@@ -3,7 +3,6 @@ import type { Actor, Dot } from '../../../src/core/causality/dot.ts';
 import { formatDot, sameDot } from '../../../src/core/causality/dot.ts';
 import type { DotSet } from '../../../src/core/causality/dot-set.ts';
 import type { Sibling } from '../../../src/core/causality/sibling-list.ts';
-import { isForwardedName } from '../../../src/core/idempotency/forwarded-name.ts';
 import type { ObjectKey, Partition } from '../../../src/core/ids.ts';
 import { StoreError, tryStore } from '../../../src/platform/contracts/errors.ts';
 import type {
@@ -40,9 +39,6 @@ export interface Minted {
 /** The value of a put, as text. */
 export const putIn = ({ write }: Minted): string | undefined =>
   write?.change.kind === 'put' ? Buffer.from(write.change.value).toString() : undefined;
-
-/** Whether a node that is no owner has named the put, so that several owners may store it. */
-export const isForwarded = ({ write }: Minted): boolean => isForwardedName(write?.idempotencyKey ?? '');
 
 /**
  * What the write has changed there. One on a data type may add several siblings, with dots that follow the write's own.

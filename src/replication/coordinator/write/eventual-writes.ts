@@ -6,7 +6,7 @@ import { isSloppyBucket, lwwUntil } from '../../../core/cluster/bucket-propertie
 import { NO_FACTS } from '../../../core/contexts/context-facts.ts';
 import { type OpenedContext, openContext, sealContext } from '../../../core/contexts/context-token.ts';
 import { onlyRemoves } from '../../../core/crdt/operation.ts';
-import { type ObjectKey, objectKey } from '../../../core/ids.ts';
+import { type NodeId, type ObjectKey, objectKey } from '../../../core/ids.ts';
 import { LWW_FOREVER } from '../../../core/versions/kind.ts';
 import type { EncodedReceipt } from '../../../core/versions/receipt.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
@@ -36,7 +36,7 @@ import { policyOf } from './write-policy.ts';
 export interface EventualDeps extends ReadDeps, StoreDeps {
   readonly versions: Pick<NewVersions, 'receiptFor'>;
   readonly writeChannels: WriteChannels;
-  readonly unique: () => string;
+  readonly isSuspect: (node: NodeId) => boolean;
   readonly counts: WriteCounts;
   readonly touchedBuckets: TouchedBuckets;
 }

@@ -52,9 +52,9 @@ export class StoreAttempts {
     return this.attempts.some(({ failure }) => failure?.mayHaveBegun ?? true);
   }
 
-  /** Set once a coordinator has ended the write with an error. Another one would find the same. */
+  /** Set once a coordinator has ended the write with an error. Another one would usually find the same. */
   get decision(): StoreError | undefined {
-    return this.attempts.find(({ failure }) => failure?.error !== undefined)?.failure?.error;
+    return this.attempts.findLast(({ failure }) => failure?.error !== undefined)?.failure?.error;
   }
 
   /** `wasApplied`: this is a retry, and its receipt was found. `details`: what all errors of the write report. */

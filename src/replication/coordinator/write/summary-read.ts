@@ -157,6 +157,10 @@ export class SummaryRead {
     return this.meetsQuorum([...responders, ...this.awaited()], this.ofRead) ? 'pending' : 'failed';
   }
 
+  hasReplied(node: NodeId): boolean {
+    return this.find(node)?.state === 'complete';
+  }
+
   /** How many other nodes have replied. */
   remoteReplies(self: NodeId): number {
     return this.queried.filter(({ contact, state }) => contact.node.id !== self && state !== 'pending').length;

@@ -24,6 +24,7 @@ const OWN_TIMESTAMP = 50 as Timestamp;
 /** A put at `self`. n1, n2 and n3 own the key. Each method plays one event, and returns its effects as text. */
 class Put {
   readonly stored: WriteToStore[] = [];
+  readonly suspects = new Set<string>();
   error: StoreError | undefined;
   private readonly machine: WriteMachine;
   private readonly sent = new Map<string, WriteMessage>();
@@ -58,7 +59,7 @@ class Put {
         plans,
         hlc: { next: () => OWN_TIMESTAMP },
         summaries: { timestampAfter: () => OWN_TIMESTAMP },
-        unique: () => 'name',
+        isSuspect: (node) => this.suspects.has(node),
       },
       {
         write,
@@ -112,7 +113,7 @@ class Put {
   private play(event: WriteEvent): string[] {
     return this.machine.step(event).flatMap((effect) => {
       if (effect.kind === 'fail') this.error = effect.error;
-      if (effect.kind !== 'send') return effect.kind === 'hedge' ? [] : effect.kind;
+      if (effect.kind !== 'send') return effect.kind === 'hedge' || effect.kind === 'wait' ? [] : effect.kind;
       const { to, message } = effect;
       this.sent.set(to, message);
       if (message.kind === 'store') this.stored.push(message.write);
@@ -190,18 +191,49 @@ describe('at a node that is no owner', () => {
     return { put, effects: put.summary('n2', 2) };
   }
 
-  it('all copies of a put are the same write, and the later ones are retries (hedge-same-write)', () => {
+  it('a put goes to no second owner while the first is silent, nor once that is lost (forward-once)', () => {
     const { put, effects } = afterRead();
-    expect([effects, put.on('timer'), put.fails('n2'), put.on('timer')]).toEqual([
-      ['final n1'],
-      ['final n2'],
-      ['final n3'],
-      [],
-    ]);
-    const [first] = put.stored;
-    expect(first?.attempt).toBeUndefined();
-    expect(put.stored).toEqual([first, { ...first, attempt: 'retry' }, { ...first, attempt: 'retry' }]);
-    expect(put.stored[0]).toMatchObject({ timestamp: 2, idempotencyKey: expect.stringContaining('name') });
+    expect([effects, put.on('timer'), put.on('timer'), put.fails('n1')]).toEqual([['final n1'], [], [], ['fail']]);
+    expect(put.stored).toMatchObject([{ timestamp: 2 }]);
+    expect(put.stored[0]?.idempotencyKey).toBeUndefined();
+    expect(put.error).toMatchObject({ code: 'quorum-not-met', details: { outcome: 'unknown' } });
+  });
+
+  it('a put goes to the next owner if the first has stored nothing', () => {
+    expect(afterRead().put.fails('n1', { code: 'not-ready', mayHaveBegun: false })).toEqual(['final n2']);
+  });
+
+  it.each([
+    ['quorum-impossible', ['final n2']],
+    ['sibling-limit', ['fail']],
+  ] as const)('after an owner has refused a put with %s, the next step is %s', (code, effects) => {
+    const error = new StoreError(code, 'nothing was stored', { outcome: 'not_applied' });
+    expect(afterRead().put.fails('n1', { error, mayHaveBegun: false })).toEqual(effects);
+  });
+
+  it('a put ends as soon as its owner is suspected', () => {
+    const { put } = afterRead();
+    put.suspects.add('n2');
+    expect(put.on('timer')).toEqual([]);
+    put.suspects.add('n1');
+    expect(put.on('timer')).toEqual(['fail']);
+    expect(put.error?.details).toMatchObject({ outcome: 'unknown', failed: [{ node: 'n1', code: 'unreachable' }] });
+  });
+
+  it.each([
+    ['a blind put', {}],
+    ['a retry with a context', { ...KEYED, attempt: 'retry', context: dots('1.1.1') }],
+  ] as const)('%s goes to an owner that has replied to its read', (_, more) => {
+    const put = new Put('n4', more);
+    expect(put.on('start')).toEqual(['summary n1', 'summary n2']);
+    put.summary('n2', 1);
+    expect([put.on('timer'), put.summary('n3', 2)]).toEqual([['summary n3'], ['final n2']]);
+  });
+
+  it('the repetition of a put is hedged, since it stores nothing new', () => {
+    const put = new Put('n4', KEYED);
+    put.on('start');
+    expect([put.summary('n1', 1, { hasWrite: true }), put.on('timer')]).toEqual([['repeat n1'], ['repeat n2']]);
   });
 
   it('a keyed put reads again, and takes nothing from that read but its receipt (idempotent-retries)', () => {
@@ -216,7 +248,8 @@ describe('at a node that is no owner', () => {
   });
 
   it("an owner's error is not passed on as `not_applied` while another owner may have the write (honest-outcomes)", () => {
-    const { put } = afterRead();
+    const put = new Put('n4', {}, true);
+    put.on('start');
     put.on('timer');
     const error = new StoreError('sibling-limit', 'too many', { outcome: 'not_applied' });
     expect([put.fails('n2', { error, mayHaveBegun: false }), put.on('deadline')]).toEqual([[], ['fail']]);

@@ -1,8 +1,6 @@
 import type { DotSet } from '../../../core/causality/dot-set.ts';
 import { NO_TIMESTAMP } from '../../../core/causality/timestamp.ts';
 import type { KeySummary } from '../../../core/contexts/key-summary.ts';
-import { forwardedName } from '../../../core/idempotency/forwarded-name.ts';
-import { hasFewRetries } from '../../../core/idempotency/receipts.ts';
 import type { NodeId } from '../../../core/ids.ts';
 import { invariant } from '../../../core/invariant.ts';
 import { requiredBy } from '../../../core/quorum/quorum-spec.ts';
@@ -35,8 +33,7 @@ export interface WriteQueries {
   readonly plans: Pick<RequestPlans, 'plan'>;
   readonly hlc: Pick<HybridClock, 'next'>;
   readonly summaries: Pick<KeySummaries, 'timestampAfter'>;
-  /** Returns a text that no node has returned before. */
-  readonly unique: () => string;
+  readonly isSuspect: (node: NodeId) => boolean;
 }
 
 type State =
@@ -46,6 +43,11 @@ type State =
   | { readonly name: 'ended' };
 
 const ENDED: State = { name: 'ended' };
+
+/** How often a forwarded put looks whether its coordinator is suspected. */
+const AWAIT_COORDINATOR = { kind: 'wait', ms: 50 } as const;
+
+const SUSPECTED: Failure = { reason: 'suspect', code: undefined, mayHaveBegun: true, error: undefined };
 
 const TOO_FEW_OWNERS: Failure = {
   reason: 'too few owners are reachable',
@@ -74,18 +76,20 @@ const TOO_FEW_OWNERS: Failure = {
  * - `confirming`: a write with an `Idempotency-Key` reads once more, for its receipt alone (rule idempotent-retries).
  *   Its first attempt may have reached a majority between two replies, and the later reply may show a write that has
  *   followed that attempt. Stored again, the retry would replace that write.
- * - `storing`: this node stores the write if it is an owner. Else it forwards it to one, and after a delay to the next
- *   too: all copies have one context, timestamp and idempotency key, so they count as one (rule hedge-same-write).
+ * - `storing`: this node stores the write if it is an owner. Else it forwards it to one. A put that may leave siblings
+ *   goes to no other owner once that one may have stored it (rule forward-once). A repeatable write goes to the next
+ *   too, after a delay: all copies have one context and timestamp, so they count as one (rule hedge-same-write).
  * - key refresh: an owner that may have missed writes fetches them before it changes a CRDT, or rejects a write for the
  *   key's type (./key-refresh.ts). The machine sees only a later reply.
  * - `replicating`: this node has stored it, and {@link ReplicationMachine} does the rest.
  */
 export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWrite> {
   private state: State = { name: 'storing', mode: 'tentative' };
-  /** The client's write, with the context, timestamp and idempotency key that it has been given since. */
+  /** The client's write, with the context and timestamp that it has been given since. */
   write: WriteToStore;
   private attempts = new StoreAttempts();
   private hasRead = false;
+  private lastRead: SummaryRead | undefined;
   /** How many other nodes have replied to a read that found no receipt: see {@link WriteMachine.mustConfirm}. */
   private unconfirmedReplies = 0;
   /** The merged context of the majority that an operation has read for its receipt. */
@@ -117,14 +121,22 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
       case 'failure':
         return this.onFailure(event);
       case 'timer':
-        return state.name === 'storing' ? this.hedgeStore(state.mode) : this.hedgeRead(state.read);
+        return state.name === 'storing' ? this.onLateStore(state.mode) : this.hedgeRead(state.read);
       case 'deadline':
         return this.fail();
     }
   }
 
   private start(): WriteEffects {
-    return this.task.policy.readsFirst ? this.readSummaries('reading') : this.store('tentative');
+    return this.task.policy.readsFirst || this.isForwardedRetry
+      ? this.readSummaries('reading')
+      : this.store('tentative');
+  }
+
+  /** A retry reads even if it has a context. Else it might go to the silent owner that has failed its first attempt. */
+  private get isForwardedRetry(): boolean {
+    if (!this.task.policy.isRanked || this.write.attempt !== 'retry') return false;
+    return this.writePlan.coordinators[0]?.node.id !== this.queries.self;
   }
 
   private onReply({ from, message, reply, ms }: Replied<WriteMessage, WriteReply>): WriteEffects {
@@ -182,6 +194,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   private readSummaries(name: 'reading' | 'confirming'): WriteEffects {
     const read = new SummaryRead(this.task, this.readPlan);
     this.state = { name, read };
+    this.lastRead = read;
     return this.continueAndHedge(read);
   }
 
@@ -283,6 +296,15 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     return this.store('final');
   }
 
+  private onLateStore(mode: StoreMessage['mode']): WriteEffects {
+    if (!this.isForwardedOnce(mode)) return this.hedgeStore(mode);
+    const [coordinator] = this.attempts.silent;
+    if (coordinator === undefined || coordinator === this.queries.self) return NO_EFFECTS;
+    if (!this.queries.isSuspect(coordinator)) return [AWAIT_COORDINATOR];
+    this.attempts.failed(coordinator, SUSPECTED);
+    return this.fail();
+  }
+
   private hedgeStore(mode: StoreMessage['mode']): WriteEffects {
     const to = this.isHedged && this.attempts.silent.length > 0 ? this.nextCoordinator(mode) : undefined;
     if (to === undefined) return NO_EFFECTS;
@@ -298,14 +320,15 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     if (mode !== 'repeat' && isLocal && policy.readsForReceipt && !this.hasRead) return this.readSummaries('reading');
     if (mode === 'final' && this.mustConfirm(isLocal)) return this.confirm();
     if (!isLocal) this.write = this.forwarded();
-    if (this.isOwnRetry) this.write = withFields(this.write, { attempt: 'retry' });
     this.attempts.asked(to);
     const { write, majorityContext } = this;
     const message: StoreMessage = { kind: 'store', write, mode, view, zone, isBatched, majorityContext };
     const send = { kind: 'send', to, message } as const;
+    if (isLocal) return [send];
+    if (this.isForwardedOnce(mode)) return [send, AWAIT_COORDINATOR];
     // An increment that two owners store leaves receipts that stay long after their expiry.
     const isCostly = write.change.kind === 'operate' && write.change.operation.type === 'counter';
-    return isLocal ? [send] : [send, { kind: 'hedge', message, earlier: this.hedges, isCostly }];
+    return [send, { kind: 'hedge', message, earlier: this.hedges, isCostly }];
   }
 
   /** A write that was forwarded to this node goes on only to one that has its receipt, which stores nothing new. */
@@ -313,43 +336,55 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     const { attempts, write } = this;
     const { self } = this.queries;
     if (this.task.isForwarded && mode !== 'repeat') return attempts.wasAsked(self) ? undefined : self;
-    if (attempts.decision !== undefined || (!this.isRepeatable && attempts.mayHaveStored)) return undefined;
-    return attempts.next(this.writePlan, this.task.view.servingOwnersOf(write.partition));
+    if (this.isDecided(mode) || (!this.isRepeatable(mode) && attempts.mayHaveStored)) return undefined;
+    const plan = this.writePlan;
+    const next = attempts.next(plan, this.task.view.servingOwnersOf(write.partition));
+    return next !== self && this.isForwardedOnce(mode) ? (this.responsiveOwner(plan) ?? next) : next;
   }
 
   /**
-   * Gives all copies one timestamp. A put also gets an idempotency key, by which owners recognise its copies, or each
-   * would become a sibling. Copies of a delete or of an LWW put make no further siblings, so they need none. By its
-   * timestamp, the late copy of a CRDT operation does not undo a later change of the expiry.
+   * An owner that wakes from a pause suspects the others for a moment, and refuses what was forwarded to it meanwhile.
+   * No hedge serves such a put, so the next owner gets it.
+   */
+  private isDecided(mode: StoreMessage['mode']): boolean {
+    const { decision } = this.attempts;
+    if (decision?.code !== 'quorum-impossible') return decision !== undefined;
+    return !this.isForwardedOnce(mode) || this.attempts.wasAsked(this.queries.self);
+  }
+
+  /** The best other owner that has just replied to the read, and so is unlikely to be frozen. */
+  private responsiveOwner({ coordinators }: RequestPlan): NodeId | undefined {
+    const { lastRead, attempts, queries } = this;
+    for (const { node, status } of coordinators)
+      if (status === 'up' && node.id !== queries.self && lastRead?.hasReplied(node.id) && !attempts.wasAsked(node.id))
+        return node.id;
+    return undefined;
+  }
+
+  /**
+   * Fixes the timestamp, so that it is the same in all copies, however late an owner stores one. The late copy of a CRDT
+   * operation then does not undo a later change of the expiry.
    */
   private forwarded(): WriteToStore {
     const { write, queries } = this;
-    const { policy, arrivedAt, readAt = NO_TIMESTAMP, timeoutMs } = this.task;
+    const { policy, arrivedAt, readAt = NO_TIMESTAMP } = this.task;
     if (policy.readsForReceipt) return withFields(write, { timestamp: write.timestamp ?? arrivedAt });
-    if (!this.isRepeatable) return write;
+    if (this.isStampedByOwner || !(policy.isRepeatable || policy.isRanked)) return write;
     // Under LWW, `timestampAfter` may be far in the past. An owner rejects that in a put, but not in an operation.
     if (write.change.kind === 'operate')
       return withFields(write, { timestamp: write.timestamp ?? queries.hlc.next(readAt) });
-    const needsKey = write.idempotencyKey === undefined && policy.isRanked;
-    return withFields(write, {
-      timestamp: write.timestamp ?? queries.summaries.timestampAfter(write.key, readAt),
-      idempotencyKey: needsKey ? forwardedName(queries.unique(), timeoutMs) : write.idempotencyKey,
-    });
-  }
-
-  /**
-   * Whether the next copy of a put is a hedge or failover that gets a mark (rule retries-stay-remembered). Under a
-   * client's name, that mark could evict those of retries, so the put's own read must have shown that the key has few.
-   */
-  private get isOwnRetry(): boolean {
-    const { policy, write } = this.task;
-    if (!policy.isRanked || !this.attempts.mayHaveStored) return false;
-    return write.idempotencyKey === undefined || (policy.readsFirst && hasFewRetries(this.write.receipts));
+    return withFields(write, { timestamp: write.timestamp ?? queries.summaries.timestampAfter(write.key, readAt) });
   }
 
   /** Whether several coordinators may get the write. */
-  private get isRepeatable(): boolean {
-    return this.task.policy.isRepeatable && !this.isStampedByOwner;
+  private isRepeatable(mode: StoreMessage['mode']): boolean {
+    const { policy } = this.task;
+    return policy.isRanked ? !this.isForwardedOnce(mode) : policy.isRepeatable && !this.isStampedByOwner;
+  }
+
+  /** Each coordinator would give such a put a dot of its own. A repetition stores nothing new. */
+  private isForwardedOnce(mode: StoreMessage['mode']): boolean {
+    return this.task.policy.isRanked && mode !== 'repeat';
   }
 
   /** A write that needs every owner, or every zone, is as slow at any coordinator. */

@@ -20,7 +20,7 @@ export interface WritePolicy {
   readonly needsOwner: boolean;
   /**
    * The write may go to several coordinators (rule hedge-same-write). The late copy of an increment is subtracted again,
-   * and that of a removal takes the same entries.
+   * and that of a removal takes the same entries. That of a put would be a sibling, and could outlive a delete.
    */
   readonly isRepeatable: boolean;
   /** The write is a put that may leave siblings. Its rank decides its races (rule ranked-races). */
@@ -35,8 +35,8 @@ type Row = readonly [readsFirst: When, readsForReceipt: When, needsOwner: When, 
 // biome-ignore format: the columns are aligned
 const TABLE = {
   //                            reads first  for receipt  needs owner  repeatable  ranked
-  'blind put':                  ['always',   'never',     'never',     'always',   'always'],
-  'put':                        ['never',    'never',     'never',     'always',   'always'],
+  'blind put':                  ['always',   'never',     'never',     'never',    'always'],
+  'put':                        ['never',    'never',     'never',     'never',    'always'],
   'blind delete':               ['always',   'never',     'always',    'always',   'never'],
   'delete or touch':            ['never',    'never',     'never',     'always',   'never'],
   'blind LWW delete':           ['always',   'never',     'never',     'always',   'never'],

@@ -57,8 +57,8 @@ export class CausalStability {
     return this.hasWritesUntil(partition, Math.max(atMs, peerClocks.steadySinceMs + timeoutMs) + PAST_MS, known);
   }
 
-  /** Whether this node has all that any node had stored by `pastMs`, on the monotonic clock. Starts no syncs. */
-  hasWritesUntil(partition: Partition, pastMs: number, known?: Dot): boolean {
+  /** Whether this node has all that any node had stored by `pastMs`, on the monotonic clock. */
+  private hasWritesUntil(partition: Partition, pastMs: number, known?: Dot): boolean {
     const { self, currentView, replicas } = this.deps;
     const view = currentView();
     const quietSinceMs = view && this.quietSinceMs(view, pastMs);

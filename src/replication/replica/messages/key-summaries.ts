@@ -37,9 +37,7 @@ const PURPOSES = ['put', 'delete', 'operate', 'remove field'] as const;
 
 export interface SummaryRequest extends KeyAddress {
   readonly purpose: (typeof PURPOSES)[number];
-  /**
-   * The write's `Idempotency-Key`, or the name that it was given instead. The summary says whether it has a receipt.
-   */
+  /** The write's `Idempotency-Key`. The summary says whether it has a receipt. */
   readonly name: string | undefined;
   /** Asks a fallback for what its hints hold. */
   readonly ofHints: boolean;

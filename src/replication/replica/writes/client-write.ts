@@ -33,7 +33,7 @@ export interface ForwardedWrite extends KeyAddress {
 
 /**
  * What the `Idempotency-Age` says of a write: that no earlier attempt can have been applied, that one may have been, or
- * nothing. A node's own hedge or failover of a put that it has named is a retry too. The index of a kind is its number in a message.
+ * nothing. The index of a kind is its number in a message.
  */
 export const ATTEMPT_KINDS = ['first', 'retry', 'unknown'] as const;
 

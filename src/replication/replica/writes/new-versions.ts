@@ -27,7 +27,7 @@ import { touchValues } from './touch-values.ts';
 export interface NewVersionsDeps extends CrdtOperationsDeps {
   readonly hlc: Pick<HybridClock, 'next' | 'observe' | 'reserve'>;
   readonly checksum32: (bytes: Uint8Array) => number;
-  /** Omits the inherited receipts of forwarded puts and retries of which this owner has applied every copy. */
+  /** Omits the inherited receipts of retries of which this owner has applied every copy. */
   readonly withoutSpent?: (partition: Partition, receipts: readonly EncodedReceipt[]) => readonly EncodedReceipt[];
 }
 
@@ -149,7 +149,7 @@ export class NewVersions {
    * the TTL: a bucket's may change before a retry.
    */
   digest({ change, idempotencyKey = '' }: Pick<ClientWrite, 'change' | 'idempotencyKey'>): number {
-    // The digest detects a client that reuses a name. A generated name is never reused, so it needs none.
+    // Legacy: an owner of release 0.13.0 may store another copy of this put, and gives it this digest.
     if (isForwardedName(idempotencyKey)) return 0;
     const { checksum32 } = this.deps;
     const out = this.scratch.reset();
