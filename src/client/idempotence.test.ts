@@ -14,6 +14,8 @@ async function keyWith(...documents: readonly unknown[]) {
   const { context } = await client.put('b', 'k', 'first');
   for (const json of documents) await client.put('b', 'k', { json }, { context });
   return {
+    client,
+    context,
     update: (next: UpdateFunction) => client.update('b', 'k', next),
     /** Another client writes `json` between the update's first read and its write. */
     async updateBeside(json: unknown, next: UpdateFunction) {
@@ -41,7 +43,32 @@ function spendOrThrow(values: Values): number {
   return highest(values) - 50;
 }
 
+it('the function gets its own result with the metadata of the call', async () => {
+  const { client, stored } = await keyWith(1, 2);
+  const inCents = (all: Values) => Math.max(...all.map((one) => one.json<number>() * (one.meta.unit ? 1 : 100)));
+  await client.update('b', 'k', inCents, { meta: { unit: 'cent' } });
+  expect(await stored()).toEqual([200]);
+});
+
+it('metadata of siblings that is too large together is refused with the remedy', async () => {
+  const { client, context } = await keyWith();
+  for (const name of ['a', 'b']) await client.put('b', 'k', name, { context, meta: { [name]: 'x'.repeat(1200) } });
+  await expect(client.update('b', 'k', () => 'merged')).rejects.toThrow(/over 2048 bytes.*keep: false/);
+  await client.update('b', 'k', () => 'merged', { keep: false });
+});
+
 describe('an update whose function is not idempotent', () => {
+  it.each([[[2]], [[2, 3]]])('writes nothing although its calls %j fail', async (failing) => {
+    const key = await keyWith(1, 2);
+    let calls = 0;
+    const next = (all: Values): number => {
+      if (failing.includes(++calls)) throw new Error('rate limit');
+      return highest(all) + 10;
+    };
+    await expect(key.update(next)).rejects.toThrow(/rate limit|not idempotent/);
+    expect(await key.stored()).toEqual([1, 2]);
+  });
+
   it.each<[string, readonly unknown[], UpdateFunction]>([
     ['adds to a number', [1, 2], (all) => highest(all) + 10],
     [

@@ -4,6 +4,7 @@
  * between two calls with the same values, such as times and random ids.
  */
 import { bufferOf } from '../core/bytes.ts';
+import type { PutOptions } from './call-options.ts';
 import { ClientError } from './client-error.ts';
 import { type Content, withContent } from './results.ts';
 import type { EncodedBytes } from './stored-value.ts';
@@ -15,19 +16,24 @@ export type Change = EncodedBytes | 'delete' | 'none';
 export interface Application {
   readonly values: readonly Content[];
   readonly change: Change;
+  /** What the write stores beside the bytes. */
+  readonly description: Pick<PutOptions, 'contentType' | 'meta'>;
 }
 
 /** A function that creates a value may treat that as a special case, and one that deletes leaves no result to check. */
 export async function isIdempotent(
   apply: (values: readonly Content[]) => Promise<Change>,
-  { values, change }: Application,
+  { values, change, description }: Application,
 ): Promise<boolean> {
   const replaced = values.at(-1);
   if (replaced === undefined || typeof change === 'string') return true;
-  const { body: value, contentType = 'application/octet-stream' } = change;
-  const own = withContent({ ...replaced, value, contentType }, 'the result of the function');
-  // A function that refuses its own result does not change it.
-  const again = await apply([own]).catch(() => 'none' as const);
+  const { contentType = change.contentType ?? 'application/octet-stream', meta = {} } = description;
+  const own = withContent({ ...replaced, value: change.body, contentType, meta }, 'the result of the function');
+  const again = await apply([own]).catch(async () => {
+    // A function that refuses its own result does not change it. One that merely fails now has shown nothing.
+    await apply(values);
+    return apply([own]).catch(() => 'none' as const);
+  });
   if (typeof again === 'string') return again === 'none';
   const [first, second] = [partsOf(change), partsOf(again)];
   const changed = [...first.keys(), ...second.keys()].filter((path) => first.get(path) !== second.get(path));

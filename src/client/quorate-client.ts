@@ -37,6 +37,7 @@ import { Collection } from './collection.ts';
 import { isConditional, optionsFor } from './conditions.ts';
 import { Counter, FieldMap, handleName, type MergedKey, TextSet, turnOfOperation } from './crdts.ts';
 import { degradedAsOne } from './degrade/degrade-options.ts';
+import { keptOptions } from './kept-options.ts';
 import type { TurnKind } from './key-line.ts';
 import { KeyOrder } from './key-order.ts';
 import {
@@ -298,8 +299,10 @@ export class QuorateClient extends ClusterAdmin {
         const alone = (sent: ReadOptions) => this.getAlone(targetOf(bucket, key), { ...sent, dot: undefined });
         const read = () => (this.isBatched(call) ? readInBatch(this.batcher, bucket, key, call, alone) : alone(call));
         const write = updateWriter(this.calls, targetOf(bucket, key), call);
+        const describe = (replaced: ReadResult) => keptOptions(call, replaced);
         const { signal, attempts } = call;
-        return updateKey(next, { read, write, admitLaterCalls, signal, attempts }, this.updates, `${bucket}/${key}`);
+        const calls = { read, write, describe, admitLaterCalls, signal, attempts };
+        return updateKey(next, calls, this.updates, `${bucket}/${key}`);
       }),
     );
   }

@@ -31,6 +31,8 @@ export interface UpdateCalls {
   read(): Promise<ReadResult>;
   /** Returns what the coordinator holds after a put; `missing` after a delete. */
   write(value: EncodedBytes | undefined, replaced: ReadResult, name: WriteId): Promise<ReadResult>;
+  /** The content type and metadata of a put that replaces what was read. Default: none. */
+  describe?(replaced: ReadResult): Application['description'];
   /** Lets later calls for the key pass this update. Without that, it would wait for ever for any of them. */
   readonly admitLaterCalls?: () => void;
   readonly signal?: AbortSignal | undefined;
@@ -112,7 +114,8 @@ async function runRounds(next: UpdateFunction, calls: UpdateCalls, lineUp: () =>
     }
     // Another client has merged what this call wrote before. Writing it again would only disturb others that merge.
     if (round > 0 && isStored(value, read)) return read;
-    if (read.kind === 'siblings' || lastStored !== undefined) await requireIdempotent({ values, change });
+    const application = { values, change, description: (value && calls.describe?.(read)) ?? {} };
+    if (read.kind === 'siblings' || lastStored !== undefined) await requireIdempotent(application);
     // At a bound, such as a stock of 0, the second application of a decrement looks idempotent, but the first does not.
     if (lastStored !== undefined) await requireIdempotent(lastStored);
     const written = await (isLast ? writeOnce(write) : undefinedOn('sibling-limit', writeOnce(write)));
@@ -120,7 +123,7 @@ async function runRounds(next: UpdateFunction, calls: UpdateCalls, lineUp: () =>
       read = await readAfterLoss();
       continue;
     }
-    lastStored = { values, change };
+    lastStored = application;
     // This response lacks concurrent writes through another owner. The client that reads last sees both.
     const stored = written.kind === 'siblings' ? written : await calls.read();
     if (stored.kind !== 'siblings' && written.kind === 'value') return written;

@@ -1,5 +1,6 @@
 import type { UpdateOptions } from './call-options.ts';
 import type { ClientCalls, KeyTarget } from './client-calls.ts';
+import { ClientError } from './client-error.ts';
 import { keptOptions } from './kept-options.ts';
 import { readResult } from './results.ts';
 import type { UpdateCalls } from './update-key.ts';
@@ -11,7 +12,14 @@ export function updateWriter(calls: ClientCalls, target: KeyTarget, options: Upd
     const kept = value === undefined ? options : keptOptions(options, replaced);
     const sent = { ...kept, context: replaced.context, ...name };
     const returnsValue = method === 'PUT';
-    const response = await calls.write(method, { ...target, prefersFirstOwner: true }, sent, value, returnsValue);
+    const response = await calls
+      .write(method, { ...target, prefersFirstOwner: true }, sent, value, returnsValue)
+      .catch((error: unknown) => {
+        const keepsMeta = Object.keys(kept.meta ?? {}).some((one) => options.meta?.[one] === undefined);
+        if (!keepsMeta || !(error instanceof ClientError) || error.code !== 'bad-header') throw error;
+        const detail = `${error.problem.detail}. An update keeps the metadata of the values that it replaces, unless it has keep: false`;
+        throw new ClientError({ ...error.problem, detail }, { cause: error });
+      });
     return readResult(response, `${target.bucket}/${target.key}`);
   };
 }
