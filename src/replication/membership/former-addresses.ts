@@ -33,6 +33,8 @@ const MOVED =
  */
 export class FormerAddresses {
   private former: readonly NodeAddress[];
+  /** Whether this start has found the node moved, and no peer has turned out to use a former address since. */
+  isMoving = false;
 
   constructor(private readonly deps: { readonly store: Pick<Store, 'meta' | 'applyMeta'>; readonly logger: Logger }) {
     this.former = recordIn(deps.store, FORMER_ADDRESSES) ?? [];
@@ -57,6 +59,7 @@ export class FormerAddresses {
       nodes.some((node) => isSame(one, node)) || join.some(({ host, port }) => host === one.host && port === one.rpc);
     if (recorded.length < 2 || !recorded.some(({ id }) => id === self) || recorded.some(isListed)) return;
     this.deps.logger.warn({ recorded }, MOVED);
+    this.isMoving = true;
     this.add(recorded);
   }
 
@@ -69,7 +72,9 @@ export class FormerAddresses {
   /** Returns whether that has changed anything. */
   remove(addresses: readonly NodeAddress[]): boolean {
     const left = this.former.filter((one) => !addresses.some((other) => isSame(one, other)));
-    return left.length < this.former.length && this.save(left);
+    if (left.length === this.former.length) return false;
+    this.isMoving = false;
+    return this.save(left);
   }
 
   /** No flush is needed: the record precedes the incarnation that changes this node's recorded address. */

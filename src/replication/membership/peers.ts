@@ -100,6 +100,11 @@ export class Peers {
     if (this.former.add(addresses)) this.onFormerAddresses();
   }
 
+  /** As {@link avoid}, for a node that moves. Another folder may be a later copy, and know further addresses. */
+  avoidIfMoving(addresses: readonly NodeAddress[]): void {
+    if (this.former.isMoving) this.avoid(addresses);
+  }
+
   /** A node of this cluster uses these addresses. */
   useAgain(addresses: readonly NodeAddress[]): void {
     if (this.former.remove(addresses)) this.onFormerAddresses();

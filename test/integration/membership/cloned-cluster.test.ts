@@ -29,7 +29,7 @@ async function expectProductionUntouched(): Promise<void> {
     expect(valuesOf(await production.settle(production.node(id).api.keys.get(get('order', { r: 1 }))))).toEqual([
       'real',
     ]);
-    expect(memberOf(production, id, 'n1')?.rpc).toBe(nodeIn(production.config, id).rpc);
+    expect(memberOf(production, id, 'n1')?.rpc).toBe(nodeIn(production.configs.get(id) ?? production.config, id).rpc);
   }
   expect([...production.fatal, ...staging.fatal]).toEqual([]);
 }
@@ -50,6 +50,19 @@ it('neither dials nor shows the address of a member whose clone never starts, ev
   await staging.start(['n1', 'n2']);
   await deleteAtStaging();
   expect(memberOf(staging, 'n3', 'n1')).toMatchObject({ host: '', http: 0 });
+  await expectProductionUntouched();
+});
+
+it('does not dial an address that only the later one of two copies has', async () => {
+  for (const id of ['n1', 'n3']) await production.stop(id);
+  writeFile(production, 'n3', ['n2'], { rpc: 9999 });
+  await production.start(['n3']);
+  await production.stop('n2');
+  for (const id of ['n1', 'n2']) staging.restore(id, production.disk(id).copy());
+  await production.start(['n1', 'n2']);
+  await staging.start(['n1', 'n2']);
+  expect(staging.ids.slice(0, 2).map((id) => memberOf(staging, 'n3', id)?.rpc)).not.toContain(9999);
+  await deleteAtStaging();
   await expectProductionUntouched();
 });
 

@@ -27,8 +27,12 @@ const POLL_MS = 500;
 /** A node with an incarnation polls only after this time without a leader. */
 const SILENCE_MS = 3000;
 
+/** The recorded addresses that the sender does not use. */
+const former = z.array(nodeAddress).readonly().default([]);
+
 const requestSchema = nodeAddress.omit({ id: true }).extend({
   number: z.int().min(1).transform(memberNumber),
+  former,
   /** The sender's Raft id, and where its write-ahead log ended at its start. */
   log: z.object({ raft: z.int().transform(raftId), openedAt: z.int() }).optional(),
 });
@@ -45,6 +49,7 @@ const replySchema = z.object({
   whereabouts: z.array(nodeAddress).readonly(),
   /** The recorded addresses that the peer uses. Legacy: 0.13.0 omits them, and uses all. */
   recorded: z.array(nodeAddress).readonly().optional(),
+  former,
   /** Whether the peer has seen the node flush more than its folder has. */
   isBehind: z.boolean().default(false),
   /** The other nodes that the peer sees serving. */
@@ -59,6 +64,7 @@ const NOTHING_KNOWN: LatestStartReply = {
   isGone: false,
   whereabouts: [],
   recorded: [],
+  former: [],
   isBehind: false,
   serving: [],
 };
@@ -188,7 +194,9 @@ export class StaleFolderCheck {
     const { number } = folder;
     invariant(own !== undefined && number !== undefined, 'only a member asks');
     const log = { raft: this.group.id, openedAt: flushedLogs.openedAt };
-    const body = pack({ number, host: own.host, rpc: own.rpc, log } satisfies z.infer<typeof requestSchema>);
+    const body = pack({ number, host: own.host, rpc: own.rpc, former: peers.formerAddresses, log } satisfies z.infer<
+      typeof requestSchema
+    >);
     const replies = await Promise.all(
       queried.map(async (peer) => {
         const outcome = await calls.request(peer, LATEST_START, body, Math.max(1, withinMs));
@@ -196,6 +204,7 @@ export class StaleFolderCheck {
         const known = unpackAs(replySchema, outcome.body) ?? NOTHING_KNOWN;
         if (!known.isBehind) this.replied.add(peer);
         for (const id of known.serving) this.seenByOthers.add(id);
+        peers.avoidIfMoving(known.former);
         peers.useAgain(known.recorded ?? peers.formerAddresses);
         return known;
       }),
@@ -219,12 +228,14 @@ export function latestStartHandler(
     const known = group()?.latestStart(from);
     // A later member with the same name is another node.
     const isSameMember = known?.number === sender.number;
+    peers.avoidIfMoving(sender.former);
     if (isSameMember) peers.noteAddress(from, sender);
     const reply: LatestStartReply = {
       ...(known !== undefined && isSameMember ? known : NOTHING_KNOWN),
       isGone: state !== undefined && isGone(state, from, sender.number),
       whereabouts: peers.reportedAddresses(),
       recorded: peers.recordedAddresses(),
+      former: peers.formerAddresses,
       serving: peers.ids.filter(mayLead),
       isBehind: log !== undefined && flushedLogs.isBehind(from, log.raft, log.openedAt),
     };

@@ -25,7 +25,7 @@ const prefix = text('Only keys that begin with this text.');
 
 const everyRequest = {
   sloppy: flag(
-    "Whether fallbacks may replace unreachable owners. Default: the bucket's, then the cluster's, then true.",
+    "Whether fallbacks may replace unreachable owners. Default: the bucket's, then the cluster's, then false.",
   ),
   timeout,
   explain: z
