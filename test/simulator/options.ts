@@ -33,6 +33,7 @@ export const USAGE = `usage: npm run simulate -- [options]
   --races       draw only the dense runs with racing puts and deletes
   --retries     draw only the dense runs with abandoned operations on counters, sets and maps
   --bad-node    draw runs with one bad node, in which the clients of the others must not wait for it
+  --rollbacks   draw runs in which all data folders, or those of a majority, are put back from copies
   --with A,B    switch these workloads and faults on; if a workload is named, the other workloads are off
   --collections the same as --with collections
   --runs K      how many seeds to run (default: 1000, or no limit with --minutes)
@@ -71,7 +72,7 @@ export function parseOptions(args: readonly string[], cores: number, isCi: boole
   }
 }
 
-const KINDS = ['dense', 'races', 'retries', 'bad-node'] as const satisfies readonly PlanKind[];
+const KINDS = ['dense', 'races', 'retries', 'bad-node', 'rollbacks'] as const satisfies readonly PlanKind[];
 const text = { type: 'string' } as const;
 const NUMBERS = {
   seed: { least: 0, most: SEED_MAX, isWhole: true },
@@ -88,6 +89,7 @@ const OPTIONS = {
   races: { type: 'boolean' },
   retries: { type: 'boolean' },
   'bad-node': { type: 'boolean' },
+  rollbacks: { type: 'boolean' },
   collections: { type: 'boolean' },
 } as const;
 

@@ -38,6 +38,7 @@ import { type Draw, planOf } from './planning/plan-kinds.ts';
 import { Simulation, textOf, type Violation } from './simulation.ts';
 import { Tally } from './totals.ts';
 import type { Trace } from './trace.ts';
+import { RollbackRun } from './workloads/rollbacks/rollback-run.ts';
 
 export interface RunResult {
   readonly seed: number;
@@ -104,10 +105,8 @@ export async function runPlan(plan: Plan, trace?: Trace): Promise<RunResult> {
   };
   process.on('unhandledRejection', stray);
   try {
-    await simulation.run(() => runCheckers(STATE_CHECKERS, simulation));
-    // A dense run ends while nodes still make calls of their own accord.
-    if (simulation.violations.length === 0)
-      runCheckers([...CHECKERS, ...(plan.isDense ? [] : [checkResources])], simulation);
+    if (plan.rollback === undefined) await runAndCheck(simulation);
+    else await new RollbackRun(simulation, plan.rollback).run().catch((error) => simulation.unreadable(error));
   } finally {
     process.off('unhandledRejection', stray);
     removeTraps();
@@ -122,6 +121,13 @@ export async function runPlan(plan: Plan, trace?: Trace): Promise<RunResult> {
     faults: plan.faults.length,
     tally,
   };
+}
+
+async function runAndCheck(simulation: Simulation): Promise<void> {
+  await simulation.run(() => runCheckers(STATE_CHECKERS, simulation));
+  // A dense run ends while nodes still make calls of their own accord.
+  if (simulation.violations.length === 0)
+    runCheckers([...CHECKERS, ...(simulation.plan.isDense ? [] : [checkResources])], simulation);
 }
 
 function requestsIn({ plan, stopwatch }: Simulation): number {

@@ -260,6 +260,8 @@ export const REQUIRED_STATES: readonly string[] = [
   `log: ${OBJECTS_VANISHED}`,
   'a folder was emptied',
   'an older folder was put back',
+  'a snapshot of a running node was put back',
+  'a snapshot of a running node was noticed',
   'a node was restored from its backup',
   'a restore split the partitions',
   'a restored cluster continued a move',
@@ -311,12 +313,25 @@ const REQUIRED_BAD_NODE_STATES: readonly string[] = [
   'the metadata group changed its leader',
 ];
 
+const REQUIRED_ROLLBACK_STATES: readonly string[] = [
+  ...['rollback', 'minting'].map(judgedBy),
+  ...['all folders', ...['down', 'cut off'].map((how) => `a majority of the folders, with the rest ${how},`)].flatMap(
+    (which) => [`${which} went back to live copies`, `${which} went back to stopped copies`],
+  ),
+  'a write had a context of the lost time',
+  'actors were retired in the lost time',
+  'an intact node rejoined by itself',
+  'a fork was ended by a recovery',
+  'log: metadata snapshot installed',
+];
+
 const REQUIRED: Readonly<Record<PlanKind, readonly string[]>> = {
   ordinary: REQUIRED_STATES,
   dense: [...REQUIRED_RACE_STATES, ...REQUIRED_RETRY_STATES],
   races: REQUIRED_RACE_STATES,
   retries: REQUIRED_RETRY_STATES,
   'bad-node': REQUIRED_BAD_NODE_STATES,
+  rollbacks: REQUIRED_ROLLBACK_STATES,
 };
 
 /** The required states that a run which is long enough never reached. */

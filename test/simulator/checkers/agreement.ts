@@ -1,5 +1,5 @@
 import type { Command } from '../../../src/core/cluster/command.ts';
-import type { EntryId } from '../../../src/core/raft/types.ts';
+import type { EntryId, RaftId } from '../../../src/core/raft/types.ts';
 import type { MetadataGroup } from '../../../src/replication/membership/raft-group/metadata-group.ts';
 import { commandIn } from '../../../src/replication/membership/raft-group/raft-storage.ts';
 import { RaftSafety } from '../../support/raft/raft-safety.ts';
@@ -162,7 +162,9 @@ interface Seen {
 
 /** Raft's promises, after every event: what each node's machine holds is compared with what any node ever held. */
 export class RaftWatch {
-  private readonly safety = new RaftSafety();
+  private safety = new RaftSafety();
+  /** Set once a majority has gone back to copies. `raftIds`: the machines that still have the lost history. */
+  private lost: { readonly safety: RaftSafety; readonly raftIds: Map<Machine, RaftId | undefined> } | undefined;
   private readonly seen = new Map<Machine, Seen>();
   private lastCommitted = 0;
 
@@ -176,6 +178,19 @@ export class RaftWatch {
     }
   }
 
+  /**
+   * Call it when folders are copied, and the result when they are put back. The promises then hold in two histories:
+   * the copies continue from what was known now, and the intact machines from what is known then, until they leave it.
+   */
+  copy(): (intact: readonly Machine[]) => void {
+    const copied = this.safety.copy();
+    return (intact) => {
+      const raftIds = new Map(intact.map((machine) => [machine, this.seen.get(machine)?.group.id]));
+      this.lost = { safety: this.safety, raftIds };
+      this.safety = copied;
+    };
+  }
+
   get leaders(): number {
     return this.safety.leadersSeen;
   }
@@ -187,41 +202,55 @@ export class RaftWatch {
     return mine.lastTerm > its.lastTerm || (mine.lastTerm === its.lastTerm && mine.lastIndex >= its.lastIndex);
   }
 
+  /** A machine leaves the lost history under a new Raft id, or by applying an entry that only the other one has. */
+  private safetyOf(machine: Machine, group: MetadataGroup): RaftSafety {
+    const { lost, safety } = this;
+    if (lost === undefined || lost.raftIds.get(machine) !== group.id) return safety;
+    // biome-ignore lint/complexity/useLiteralKeys: TypeScript lets private members be read in this form only
+    const { log } = group['raft']['raft'];
+    const applied = { index: log.applied, term: log.termAt(log.applied) ?? log.snapshot.term };
+    if (!safety.isCommitted(applied) || lost.safety.isCommitted(applied)) return lost.safety;
+    lost.raftIds.delete(machine);
+    this.seen.delete(machine);
+    return safety;
+  }
+
   private lookAt(machine: Machine, group: MetadataGroup): void {
     // The simulator is the one place that looks behind the product's doors.
     // biome-ignore lint/complexity/useLiteralKeys: TypeScript lets private members be read in this form only
     const raft = group['raft']['raft'];
     const { log, role, term } = raft;
+    const safety = this.safetyOf(machine, group);
     let seen = this.seen.get(machine);
     if (seen?.group !== group) {
       seen = { group, role: '', term: 0, lastIndex: -1, lastTerm: -1, applied: log.snapshot.index };
       this.seen.set(machine, seen);
-      this.safety.installs(machine.index, log.snapshot);
+      safety.installs(machine.index, log.snapshot);
     }
     const isSame =
       seen.role === role && seen.term === term && seen.lastIndex === log.lastIndex && seen.lastTerm === log.lastTerm;
     if (!isSame) {
       // biome-ignore lint/complexity/useLiteralKeys: as above
       const [start, entries] = [log['start'] as EntryId, log['entries']];
-      this.safety.holds(machine.index, { snapshot: start, entries });
-      if (role === 'leader') this.safety.leads(machine.index, term, { snapshot: start, entries });
+      safety.holds(machine.index, { snapshot: start, entries });
+      if (role === 'leader') safety.leads(machine.index, term, { snapshot: start, entries });
       Object.assign(seen, { role, term, lastIndex: log.lastIndex, lastTerm: log.lastTerm });
     }
-    if (seen.applied !== log.applied) this.applied(machine, seen, group);
+    if (seen.applied !== log.applied) this.applied(machine, seen, group, safety);
   }
 
-  private applied(machine: Machine, seen: Seen, group: MetadataGroup): void {
+  private applied(machine: Machine, seen: Seen, group: MetadataGroup, safety: RaftSafety): void {
     // biome-ignore lint/complexity/useLiteralKeys: as above
     const { log, term } = group['raft']['raft'];
     // biome-ignore lint/complexity/useLiteralKeys: as above
     const entries = log['entries'];
     if (log.snapshot.index > seen.applied) {
-      this.safety.installs(machine.index, log.snapshot);
+      safety.installs(machine.index, log.snapshot);
       seen.applied = log.snapshot.index;
     }
     for (const entry of entries) {
       if (entry.index <= seen.applied || entry.index > log.applied) continue;
-      this.safety.applies(machine.index, term, entry);
+      safety.applies(machine.index, term, entry);
       if (entry.index <= this.lastCommitted) continue;
       this.lastCommitted = entry.index;
       const command = commandIn(entry);

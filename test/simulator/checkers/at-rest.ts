@@ -291,6 +291,9 @@ export function watchLostFolders(simulation: Simulation): void {
     const { id, node, forsworn, losses } = machine;
     if (losses === 0 && resyncsIntactData(simulation, machine))
       simulation.violated('lost folders', `${id} has given up intact data of its folder, which is the latest`);
+    machine.noteRaftId();
+    if (machine.hasRejoinedInVain)
+      simulation.violated('lost folders', `${id} has rejoined as an older copy, although its folder is the latest`);
     if (forsworn.size === 0) continue;
     const voice = node?.membership.metadata?.id;
     if (voice !== undefined && forsworn.has(voice))

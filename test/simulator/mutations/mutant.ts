@@ -15,6 +15,7 @@ const DRAWN: Readonly<Record<NonNullable<SimulatedMutation['among']>, Pick<Job, 
   'dense plans': { kind: 'races' },
   'retry plans': { kind: 'retries' },
   'bad-node plans': { kind: 'bad-node' },
+  'rollback plans': { kind: 'rollbacks' },
   'raft schedules': { among: 'raft schedules' },
   'paxos schedules': { among: 'paxos schedules' },
 };

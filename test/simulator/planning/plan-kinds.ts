@@ -1,3 +1,4 @@
+import { drawRollbackPlan } from '../workloads/rollbacks/rollback-plan.ts';
 import { drawBadNodePlan } from './bad-node-plan.ts';
 import { drawDensePlan, drawRacePlan } from './dense-plan.ts';
 import { drawPlan } from './draw-plan.ts';
@@ -12,6 +13,7 @@ const PLAN_KINDS = {
   races: drawRacePlan,
   retries: drawRetryPlan,
   'bad-node': drawBadNodePlan,
+  rollbacks: drawRollbackPlan,
 } as const;
 
 export type PlanKind = keyof typeof PLAN_KINDS;

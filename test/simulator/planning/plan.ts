@@ -10,6 +10,7 @@ import type { DocumentCall } from '../workloads/patched-documents.ts';
 import type { RacingOperation } from '../workloads/racing-clients.ts';
 import type { RedisOperation } from '../workloads/redis/redis-plan.ts';
 import type { RetriedOperation } from '../workloads/retries/calls.ts';
+import type { Rollback } from '../workloads/rollbacks/rollback-plan.ts';
 import type { AdminOperation } from '../workloads/settings/admin-plan.ts';
 import type { DeletionOperation } from '../workloads/settings/deletion-plan.ts';
 import type { PropertyOperation } from '../workloads/settings/property-plan.ts';
@@ -65,6 +66,8 @@ export interface Plan {
   readonly backupRounds?: readonly BackupRound[];
   /** The run ends as soon as the owners agree, without probes and without a time of rest. */
   readonly isDense?: true;
+  /** Left out: an ordinary run. If set, the plan needs nothing else but its shape. */
+  readonly rollback?: Rollback;
   /** When a single node is bad. Clients avoid it, and their requests are timed. */
   readonly spells?: readonly BadSpell[];
   /** Requests for keys that come and go by the thousand. Left out: none. */
@@ -299,6 +302,8 @@ export type Fault =
   | { readonly kind: 'leave'; readonly atMs: number; readonly node: number }
   /** The node is lost for good, if nothing is on its disk alone, and the spare takes its place. */
   | { readonly kind: 'replace'; readonly atMs: number; readonly node: number; readonly by: number }
+  /** The folder is copied while the node runs, and put back after `liveMs` or later: see `Snapshots`. */
+  | { readonly kind: 'snapshot'; readonly atMs: number; readonly node: number; readonly liveMs: number }
   /** The folder is copied, and put back after the node has run for `liveMs`, and then been down for `downMs`. */
   | {
       readonly kind: 'restore';

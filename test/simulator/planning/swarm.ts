@@ -42,6 +42,7 @@ const FAULTS = {
   clock: 0.3,
   wipe: 0.4,
   'old-folder': 0.4,
+  snapshot: 0.2,
   rot: 0.2,
   'workload-rot': 0.15,
   'silent-loss': 0.2,

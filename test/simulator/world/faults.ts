@@ -17,6 +17,7 @@ import { Recoveries } from './recoveries.ts';
 import { Rotting } from './rotting.ts';
 import { type DiskWeather, HEALTHY } from './simulated-disk.ts';
 import { CALM } from './simulated-network.ts';
+import { Snapshots } from './snapshots.ts';
 import { LABEL } from './world.ts';
 
 /** A power cut waits so long for a flush to come into. */
@@ -38,6 +39,7 @@ export class Faults {
   readonly guests: Guests;
   readonly memberChanges: MemberChanges;
   private readonly recoveries: Recoveries;
+  private readonly snapshots: Snapshots;
   private readonly hosts: Hosts;
   private readonly ledger: Ledger;
   private readonly troubled = new Set<Machine>();
@@ -47,6 +49,7 @@ export class Faults {
     this.guests = new Guests(simulation);
     this.ledger = new Ledger(simulation, this.rotting);
     this.memberChanges = new MemberChanges(simulation, this.ledger);
+    this.snapshots = new Snapshots(simulation, this.ledger);
     this.hosts = new Hosts(simulation, this.ledger);
     this.recoveries = new Recoveries(simulation, this.rotting, this.ledger);
   }
@@ -118,6 +121,8 @@ export class Faults {
         return this.memberChanges.replace(fault);
       case 'restore':
         return this.restore(fault);
+      case 'snapshot':
+        return this.snapshots.strike(fault);
     }
   }
 

@@ -11,6 +11,7 @@ import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '../../../src/platform/rp
 import type { Hashes } from '../../../src/platform/system/hash.ts';
 import { tokenMacs } from '../../../src/platform/system/token-mac.ts';
 import type { KeyApi } from '../../../src/replication/coordinator/api.ts';
+import { OLDER_FOLDER } from '../../../src/replication/membership/raft-group/group-membership.ts';
 import type { MetadataLogLimits } from '../../../src/replication/membership/raft-group/raft-storage.ts';
 import { SurvivingFolder } from '../../../src/replication/recovery/surviving-folder.ts';
 import type { SyncLimits } from '../../../src/replication/repair/anti-entropy/messages/sent-keys.ts';
@@ -81,6 +82,14 @@ export class Machine {
   private lastPause = { beganMs: 0, endedMs: 0 };
   private lostFolder = false;
   private latestView = { epoch: 0, sinceMs: 0, epochBefore: 0 };
+  /** The Raft id that it must give up to count as restored. */
+  private voidRaftId: number | undefined;
+  /** Its latest Raft id, and the one that it had at a loss from which it has not rejoined yet. */
+  private raftId = 0;
+  private raftIdAtLoss: number | undefined;
+  /** How often it has given up its folder as an older copy, and whether once without a loss that explains it. */
+  rejoins = 0;
+  hasRejoinedInVain = false;
   /** How often its folder was lost. */
   losses = 0;
   /** When its folder was last lost, and when its last process ended. */
@@ -149,10 +158,21 @@ export class Machine {
   /** When its processes began. */
   readonly startedMs: number[] = [];
 
-  loseFolder(): void {
+  /** `voidRaftId`: for a loss that the node would not notice by itself. */
+  loseFolder(voidRaftId?: number): void {
+    this.voidRaftId = voidRaftId;
+    this.raftIdAtLoss = this.raftId;
     this.losses++;
     this.lostMs = this.options.world.nowMs;
     this.lostFolder = true;
+  }
+
+  /** To be called after every event. */
+  noteRaftId(): void {
+    this.raftId = this.node?.membership.metadata?.id ?? this.raftId;
+    if (this.raftIdAtLoss === undefined || this.raftId === this.raftIdAtLoss || this.isLost) return;
+    if (this.voidRaftId !== undefined) this.options.observer.noted('a snapshot of a running node was noticed');
+    this.raftIdAtLoss = undefined;
   }
 
   leave(): void {
@@ -169,6 +189,7 @@ export class Machine {
   private get isRestored(): boolean {
     const { servingState, metadata, view } = this.current?.node.membership ?? {};
     if (servingState?.mayCoordinate !== true || metadata === undefined || view === undefined) return false;
+    if (metadata.id === this.voidRaftId) return false;
     return metadata.id === view.member(this.id)?.raft && nextConfiguration(view.state, () => true) === undefined;
   }
 
@@ -346,6 +367,10 @@ export class Machine {
   private logger(): Logger {
     const log = (level: string) => (fields: object, message: string) => {
       if (message === 'cluster state' && 'epoch' in fields) this.noteView(Number(fields.epoch));
+      if (message === OLDER_FOLDER) {
+        this.rejoins++;
+        this.hasRejoinedInVain ||= this.raftIdAtLoss === undefined;
+      }
       this.options.observer.log(this.id, level, message, fields);
     };
     return { debug: log('debug'), info: log('info'), warn: log('warn'), error: log('error') };

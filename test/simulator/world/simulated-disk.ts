@@ -169,7 +169,7 @@ export class SimulatedDisk {
     this.state = other.state?.afterPowerCut();
   }
 
-  /** A copy of the folder, taken while no process runs on it. */
+  /** A copy of the folder as it is at this moment. Returns the function that puts it back. */
   image(): () => void {
     const log = this.log?.afterPowerCut(() => Number.POSITIVE_INFINITY);
     const state = this.state?.afterPowerCut();

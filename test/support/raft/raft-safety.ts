@@ -43,6 +43,15 @@ export class RaftSafety {
     return this.highest;
   }
 
+  /** An independent checker that knows what this one knows now. */
+  copy(): RaftSafety {
+    return Object.assign(new RaftSafety(), structuredClone(this));
+  }
+
+  isCommitted({ index, term }: EntryId): boolean {
+    return this.committed.get(index)?.term === term;
+  }
+
   /** `node` has become the leader of `term` with this log. */
   leads(node: number, term: number, log: LogView): void {
     const other = this.leaders.get(term);

@@ -31,6 +31,9 @@ import type { Peers } from '../peers.ts';
 import { MetadataGroup } from './metadata-group.ts';
 import { committedStateIn, type MetadataLogLimits, RaftStorage } from './raft-storage.ts';
 
+export const OLDER_FOLDER =
+  'this data folder is older than the latest one that the cluster knows of this node, or has lost acknowledged writes: the node treats it as a new folder, and catches up with the other owners';
+
 const PEERS_WAIT_MS = 5000;
 const POLL_MS = 50;
 
@@ -361,7 +364,7 @@ export class GroupMembership {
     const { store, logger, catchUp, onIncarnation } = this.options;
     logger.warn(
       { store: this.folder.id },
-      'this data folder is older than the latest one that the cluster knows of this node, or has lost acknowledged writes: the node treats it as a new folder, and catches up with the other owners',
+      OLDER_FOLDER,
     );
     this.group?.stop();
     const storage = new RaftStorage(store);
