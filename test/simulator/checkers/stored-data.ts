@@ -134,8 +134,11 @@ export function checkContents(simulation: Simulation): void {
  * Rule replicas-converge: once all owners have exchanged, their clocks and contents are equal. What still differs, for
  * a person; undefined when all owners that have a folder of their own agree on every key.
  */
-export function divergence(simulation: Simulation): string | undefined {
-  for (const key of [...simulation.history.keys(), ...simulation.racing.races.keys()]) {
+export function divergence(
+  simulation: Simulation,
+  keys: readonly ObjectKey[] = [...simulation.history.keys(), ...simulation.racing.races.keys()],
+): string | undefined {
+  for (const key of keys) {
     const [first, ...others] = ownedContainers(simulation, key);
     if (first === undefined) continue;
     const excused = undeliverableDots(simulation, first.partition);

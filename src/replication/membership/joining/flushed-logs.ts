@@ -46,6 +46,13 @@ export class FlushedLogs {
     if (log.flushed.size > PROCESSES_KEPT) log.flushed.delete(Math.min(...log.flushed.keys()));
   }
 
+  /** The process that has opened the log at `openedAt` resyncs. Otherwise its next start would count as a copy too. */
+  forgetLoss(node: NodeId, raft: RaftId, openedAt: Sequence): void {
+    const log = this.peers.get(node);
+    if (log?.raft !== raft) return;
+    for (const other of log.flushed.keys()) if (other !== openedAt) log.flushed.delete(other);
+  }
+
   /** Whether another process of the node has flushed more than the one that has opened its log at `openedAt`. */
   isBehind(node: NodeId, raft: RaftId, openedAt: Sequence): boolean {
     const log = this.peers.get(node);

@@ -33,8 +33,8 @@ const former = z.array(nodeAddress).readonly().default([]);
 const requestSchema = nodeAddress.omit({ id: true }).extend({
   number: z.int().min(1).transform(memberNumber),
   former,
-  /** The sender's Raft id, and where its write-ahead log ended at its start. */
-  log: z.object({ raft: z.int().transform(raftId), openedAt: z.int() }).optional(),
+  /** The sender's Raft id, where its write-ahead log ended at its start, and whether it makes up for a loss. */
+  log: z.object({ raft: z.int().transform(raftId), openedAt: z.int(), hasResynced: z.boolean() }).optional(),
 });
 
 const replySchema = z.object({
@@ -80,6 +80,7 @@ const NOTHING_KNOWN: LatestStartReply = {
 export class StaleFolderCheck {
   private readonly replied = new Set<NodeId>();
   private readonly seenByOthers = new Set<NodeId>();
+  private hasResynced = false;
 
   constructor(
     private readonly deps: JoinDeps,
@@ -146,9 +147,14 @@ export class StaleFolderCheck {
 
   /**
    * Asks the peers that were silent at the start, once they are connected: any of them may be the only one that has
-   * seen this node flush more than its folder has. Errors: FatalError (2) if the node has left the cluster.
+   * seen this node flush more than its folder has. `resync` must durably mark all partitions for catch-up.
+   *
+   * Why not rejoin, as at the start? The node has an incarnation by now, so a majority has worked with its Raft log. If
+   * all of that majority run on copies, they would drop their logs together, and leave none to rejoin.
+   *
+   * Errors: FatalError (2) if the node has left the cluster.
    */
-  async askSilentPeers(onBehind: () => void): Promise<void> {
+  async askSilentPeers(resync: () => Promise<void>): Promise<void> {
     const { peers, clock } = this.deps;
     while (this.silent.length > 0 && !this.group.isStopped) {
       const connected = this.silent.filter((id) => peers.isConnectedTo(id));
@@ -157,7 +163,10 @@ export class StaleFolderCheck {
         continue;
       }
       const replies = await this.query(connected, WAIT_MS);
-      if (replies.some((known) => known?.isBehind) && !this.group.isStopped) return onBehind();
+      if (replies.some((known) => known?.isBehind) && !this.group.isStopped) {
+        await resync();
+        this.hasResynced = true;
+      }
       if (replies.includes(undefined)) await sleep(clock, RETRY_MS);
     }
   }
@@ -193,7 +202,7 @@ export class StaleFolderCheck {
     const own = config.nodes.find(({ id }) => id === self);
     const { number } = folder;
     invariant(own !== undefined && number !== undefined, 'only a member asks');
-    const log = { raft: this.group.id, openedAt: flushedLogs.openedAt };
+    const log = { raft: this.group.id, openedAt: flushedLogs.openedAt, hasResynced: this.hasResynced };
     const body = pack({ number, host: own.host, rpc: own.rpc, former: peers.formerAddresses, log } satisfies z.infer<
       typeof requestSchema
     >);
@@ -230,6 +239,7 @@ export function latestStartHandler(
     const isSameMember = known?.number === sender.number;
     peers.avoidIfMoving(sender.former);
     if (isSameMember) peers.noteAddress(from, sender);
+    if (log?.hasResynced) flushedLogs.forgetLoss(from, log.raft, log.openedAt);
     const reply: LatestStartReply = {
       ...(known !== undefined && isSameMember ? known : NOTHING_KNOWN),
       isGone: state !== undefined && isGone(state, from, sender.number),

@@ -216,7 +216,7 @@ export class GroupMembership {
     onIncarnation(incarnation);
     onClusterIdentity(this.folder.clusterIdentity, true);
     latest.failIfReplaced().catch(onFatal);
-    if (stored !== undefined) latest.askSilentPeers(() => this.joinAgain()).catch(onFatal);
+    if (stored !== undefined) latest.askSilentPeers(() => this.resync()).catch(onFatal);
     return true;
   }
 
@@ -357,6 +357,15 @@ export class GroupMembership {
     this.renewFolder()
       .then(() => this.join(deps.calls))
       .catch(this.options.onFatal);
+  }
+
+  /** Marks all partitions for catch-up. The node keeps its Raft state and its incarnation. */
+  private async resync(): Promise<void> {
+    const { store, logger, catchUp } = this.options;
+    logger.warn({}, 'a peer has seen writes that this data folder lacks: the node catches up with the other owners');
+    const sequence = store.applyMeta([CatchUp.ofWholeFolder({ isUnexamined: false })]);
+    catchUp.reload();
+    await store.durable(sequence, 'flush');
   }
 
   /** Drops the Raft state and the folder's id. Its objects stay, unless the examination finds them lost. */

@@ -1,5 +1,5 @@
 import { sameDot } from '../../../../src/core/causality/dot.ts';
-import { objectKey } from '../../../../src/core/ids.ts';
+import { type ObjectKey, objectKey } from '../../../../src/core/ids.ts';
 import { StoreError } from '../../../../src/platform/contracts/errors.ts';
 import type { GetResult } from '../../../../src/replication/coordinator/api.ts';
 import type { Simulation } from '../../simulation.ts';
@@ -43,6 +43,10 @@ export class RollbackClients {
 
   private get keys(): readonly string[] {
     return Array.from({ length: this.simulation.plan.shape.keys }, (_, key) => `k${key}`);
+  }
+
+  get objectKeys(): readonly ObjectKey[] {
+    return this.keys.map((key) => objectKey(BUCKET, key));
   }
 
   run(): void {
@@ -102,18 +106,20 @@ export class RollbackClients {
   private async put(machine: Machine, key: string): Promise<void> {
     const { simulation, dice } = this;
     const reads = this.reads.get(key) ?? [];
-    const read = dice.pick([[], reads, reads.filter(({ isOfLostTime }) => isOfLostTime)]).at(-1);
-    const put: Put = { value: this.puts.length, key, replaces: read?.values ?? [], promise: undefined };
+    const read = dice.pick([reads, reads.filter(({ isOfLostTime }) => isOfLostTime)]).at(-1) ?? reads.at(-1);
+    // A write without a context would rightly replace values that its client has never seen.
+    if (read === undefined) return this.get(machine, key);
+    const put: Put = { value: this.puts.length, key, replaces: read.values, promise: undefined };
     this.puts.push(put);
     simulation.say('client', `#${put.value} put ${key} at ${machine.id}, over [${put.replaces}]`);
     const change = { kind: 'put', value: Buffer.from(String(put.value)), contentType: '', meta: [] } as const;
     const beganIn = this.time;
-    const { quorum } = await sendAlone(machine, { bucket: BUCKET, key, change, context: read?.context }, TIMEOUT_MS);
+    const { quorum } = await sendAlone(machine, { bucket: BUCKET, key, change, context: read.context }, TIMEOUT_MS);
     simulation.say('client', `#${put.value} written by ${quorum.timings.map(({ node }) => node)}`);
     if (this.time === 'before') put.promise = 'was acknowledged before the copies';
     if (beganIn !== 'after') return;
     put.promise = 'was acknowledged after the rollback';
-    if (read?.isOfLostTime) simulation.tally.note('a write had a context of the lost time');
+    if (read.isOfLostTime) simulation.tally.note('a write had a context of the lost time');
   }
 }
 
