@@ -14,6 +14,7 @@ import type { RaftNode } from '../../../core/raft/raft-node.ts';
 import type { RaftId } from '../../../core/raft/types.ts';
 import type { Logger } from '../../../platform/contracts/ports.ts';
 import type { RaftIds } from './raft-ids.ts';
+import type { TermHistory } from './term-history.ts';
 
 const SKIPPED_TERMS_MAX = 2 ** 16;
 
@@ -37,6 +38,7 @@ export class Forks {
   constructor(
     private readonly raft: Pick<RaftNode, 'status' | 'termAt'>,
     private readonly ids: Pick<RaftIds, 'idOf'>,
+    private readonly terms: Pick<TermHistory, 'excludes'>,
     private readonly logger: Logger,
   ) {}
 
@@ -65,11 +67,11 @@ export class Forks {
     return id !== undefined && this.forked.get(node)?.includes(id) === true;
   }
 
-  /** A compacted entry contradicts nothing. */
   private contradicts([index, entryTerm, senderTerm, hasFoundFork]: Position): boolean {
     const { commit, lastIndex, role, term: current } = this.raft.status();
     // With an empty log, this node has rejoined already, and the message is for its former id.
     if (hasFoundFork) return commit > 0;
+    if (this.terms.excludes({ index, term: entryTerm })) return true;
     // A leader has all entries that were committed up to its term (Raft 5.4).
     const known = role === 'leader' && senderTerm <= current ? Number.POSITIVE_INFINITY : commit;
     return index <= known && (index > lastIndex || (this.raft.termAt(index) ?? entryTerm) !== entryTerm);

@@ -33,6 +33,7 @@ import {
   stateAfter,
 } from './raft-storage.ts';
 import { RaftTicks, TICKS_PER_HEARTBEAT } from './raft-ticks.ts';
+import { TermHistory } from './term-history.ts';
 
 export const RAFT = defineMethod('raft', 2);
 
@@ -90,6 +91,7 @@ export class MetadataGroup {
   private readonly reads: ReadIndexWaiters;
   private readonly leadership: Leadership;
   private readonly forks: Forks;
+  private readonly terms: TermHistory;
   private conversions = new ConversionGate();
   private ticks = 0;
   readonly time: RaftTicks;
@@ -118,7 +120,8 @@ export class MetadataGroup {
       },
       stored,
     );
-    this.forks = new Forks(this.raft, this.raftIds, options.logger);
+    this.terms = new TermHistory(options.store, self, stored.snapshot);
+    this.forks = new Forks(this.raft, this.raftIds, this.terms, options.logger);
     this.leadership = new Leadership(this.raft, this.raftIds, options);
     this.state = snapshotState(stored.snapshot);
     this.appliedIndex = stored.snapshot.index;
@@ -347,6 +350,7 @@ export class MetadataGroup {
 
   private install(snapshot: Snapshot): void {
     this.options.logger.info({ index: snapshot.index }, 'metadata snapshot installed');
+    this.terms.applied(snapshot);
     this.appliedIndex = snapshot.index;
     this.compactedIndex = snapshot.index;
     this.conversions = new ConversionGate();
@@ -355,6 +359,7 @@ export class MetadataGroup {
 
   private apply(entry: Entry): void {
     const { index } = entry;
+    this.terms.applied(entry);
     this.appliedIndex = index;
     const command = commandIn(entry);
     if (command === undefined) return;

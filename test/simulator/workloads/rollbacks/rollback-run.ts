@@ -156,7 +156,7 @@ export class RollbackRun {
     await this.expectSoon('liveness', () => (simulation.allServe() ? undefined : describeUnready(machines)));
   }
 
-  /** Runs `quorate recover` on a folder that was not put back, if a node says so. */
+  /** Runs `quorate recover` if a node says so: on an intact folder, unless all of them have given up their log. */
   private async followAdvice(): Promise<void> {
     const { simulation } = this;
     const { machines } = simulation;
@@ -164,7 +164,10 @@ export class RollbackRun {
       const { metadata, joinProblem, leaderAdvice } = node?.membership ?? {};
       return joinProblem?.action ?? (metadata?.whyNoLeader && `${metadata.whyNoLeader} ${leaderAdvice}`);
     });
-    const [founder] = this.intact;
+    const founder = [...this.intact, ...this.copied].find(({ node }) => {
+      const group = node?.membership.metadata;
+      return group?.isStopped === false && group.currentState !== undefined;
+    });
     if (founder === undefined || !advice.some((text) => text?.includes('quorate recover'))) return;
     if (this.rollback.emptied === undefined)
       return simulation.violated('rollback', `a side had a majority, but the nodes say: ${advice.join('; ')}`);
