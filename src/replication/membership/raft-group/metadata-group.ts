@@ -120,7 +120,7 @@ export class MetadataGroup {
       },
       stored,
     );
-    this.terms = new TermHistory(options.store, self, stored.snapshot);
+    this.terms = new TermHistory(options.store, stored.snapshot);
     this.forks = new Forks(this.raft, this.raftIds, this.terms, options.logger);
     this.leadership = new Leadership(this.raft, this.raftIds, options);
     this.state = snapshotState(stored.snapshot);

@@ -13,6 +13,8 @@ import { cannotRead, decodeCommand, decodeState, recordIn } from './command-code
 const HARD_STATE = 'raft/hard';
 const SNAPSHOT = 'raft/snapshot';
 const ENTRIES = 'raft/entry/';
+/** See `TermHistory`. It goes with the log that it describes. */
+export const TERMS = 'raft/terms';
 /** Padded, so that keys sort by index. */
 const INDEX_DIGITS = 12;
 
@@ -39,14 +41,14 @@ export class RaftStorage {
 
   /** Replaces everything stored by an initial state, atomically with the `others` changes. */
   create(state: StoredState, others: readonly MetaChange[] = []): Sequence {
-    const removed = this.removeEntries(this.first, this.last);
+    const removed = [{ key: TERMS, value: undefined }, ...this.removeEntries(this.first, this.last)];
     this.first = logIndex(state.snapshot.index + 1);
     this.last = state.snapshot.index;
     return this.store.applyMeta([...removed, ...startingRecords(state), ...others]);
   }
 
   removal(): readonly MetaChange[] {
-    const removed = [SNAPSHOT, HARD_STATE].map((key): MetaChange => ({ key, value: undefined }));
+    const removed = [SNAPSHOT, HARD_STATE, TERMS].map((key): MetaChange => ({ key, value: undefined }));
     return [...removed, ...this.removeEntries(this.first, this.last)];
   }
 

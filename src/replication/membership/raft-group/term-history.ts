@@ -1,17 +1,11 @@
 import { pack } from 'msgpackr';
-import type { EntryId, RaftId } from '../../../core/raft/types.ts';
+import type { EntryId } from '../../../core/raft/types.ts';
 import type { Store } from '../../../platform/contracts/ports.ts';
 import { recordIn } from './command-codec.ts';
+import { TERMS } from './raft-storage.ts';
 
-const TERMS = 'terms';
 /** Two for each change of the leader. */
 const ENTRIES_KEPT = 256;
-
-interface TermsRecord {
-  /** A log under another id is another log. */
-  readonly raft: RaftId;
-  readonly entries: readonly EntryId[];
-}
 
 /**
  * The committed entries on both sides of each change of the term, kept beyond the compaction of the log. Terms ascend
@@ -24,21 +18,19 @@ export class TermHistory {
   /** `last`: the snapshot from which the log is applied. */
   constructor(
     private readonly store: Pick<Store, 'meta' | 'applyMeta'>,
-    private readonly raft: RaftId,
     private last: EntryId,
   ) {
-    const stored = recordIn<TermsRecord>(store, TERMS);
-    this.entries = stored?.raft === raft ? stored.entries : [];
+    this.entries = recordIn(store, TERMS) ?? [];
   }
 
   /** An entry or a snapshot. No flush is needed: a compaction follows this record in the write-ahead log. */
   applied(entry: EntryId): void {
-    const { last, raft } = this;
+    const { last } = this;
     this.last = entry;
     if (entry.term === last.term || entry.index <= (this.entries.at(-1)?.index ?? 0)) return;
     const added = [last, entry].map(({ index, term }) => ({ index, term }));
     this.entries = [...this.entries, ...added].slice(-ENTRIES_KEPT);
-    this.store.applyMeta([{ key: TERMS, value: pack({ raft, entries: this.entries } satisfies TermsRecord) }]);
+    this.store.applyMeta([{ key: TERMS, value: pack(this.entries) }]);
   }
 
   /** Whether no log can have both this entry and those that were applied here. */
