@@ -152,10 +152,31 @@ describe('a snapshot that was taken while its node ran (loss-is-noticed)', () =>
       await cluster.pass(cutMs);
       expect([hasRejoined('n2'), membershipOf('n2').servingState.mayRead]).toEqual([false, serves]);
       cluster.mend('n1', 'n2');
-      await cluster.until(() => hasRejoined('n2'), 'n2 to notice', 100);
+      await cluster.until(() => !membershipOf('n2').catchUp.isDone, 'n2 to notice', 100);
       await areWhole();
       expect(valuesOf(await read('n2', 'k', 1))).toEqual(['tuesday']);
     });
+  });
+
+  it('resyncs once, and keeps its Raft log, if it has got an incarnation without that peer', async () => {
+    const putBack = copy(['n2']);
+    // So many that the log of n2 is still shorter at its second start.
+    for (let round = 0; round < 200; round++) await write('n1', 'busy', `round ${round}`, 'all');
+    await writeWithoutN3();
+    await cluster.crash('n2');
+    putBack();
+    for (const id of ['n2', 'n3']) cluster.cut('n1', id);
+    await cluster.start(['n2', 'n3']);
+    await cluster.until(() => membershipOf('n2').servingState.mayCoordinate, 'an incarnation of n2');
+    for (const id of ['n2', 'n3']) cluster.mend('n1', id);
+    await cluster.until(() => cluster.log.some((line) => line.includes('n2 warn a peer has seen')), 'n2 to notice');
+    await areWhole();
+    expect(valuesOf(await read('n2', 'k', 1))).toEqual(['tuesday']);
+    await cluster.pass(1000);
+    await cluster.crash('n2');
+    await cluster.start(['n2']);
+    await cluster.pass(1000);
+    expect(hasRejoined('n2')).toBe(false);
   });
 
   it('is not suspected after power cuts that lose what was not flushed', async () => {

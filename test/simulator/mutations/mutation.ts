@@ -30,7 +30,13 @@ export interface SimulatedMutation extends Breakage {
   /** What the seeds switch on in any case, as `--with` does; all else is random. Default: `keys`. */
   readonly features?: readonly Feature[];
   /** What seeds draw in place of ordinary plans. */
-  readonly among?: 'dense plans' | 'retry plans' | 'bad-node plans' | 'rollback plans' | 'raft schedules' | 'paxos schedules';
+  readonly among?:
+    | 'dense plans'
+    | 'retry plans'
+    | 'bad-node plans'
+    | 'rollback plans'
+    | 'raft schedules'
+    | 'paxos schedules';
   /** Run this schedule of `scenarios.ts` instead of seeds: what it takes is too rare for chance. */
   readonly scenario?: string;
 }

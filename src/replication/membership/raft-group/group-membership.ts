@@ -371,10 +371,7 @@ export class GroupMembership {
   /** Drops the Raft state and the folder's id. Its objects stay, unless the examination finds them lost. */
   private async renewFolder(): Promise<void> {
     const { store, logger, catchUp, onIncarnation } = this.options;
-    logger.warn(
-      { store: this.folder.id },
-      OLDER_FOLDER,
-    );
+    logger.warn({ store: this.folder.id }, OLDER_FOLDER);
     this.group?.stop();
     const storage = new RaftStorage(store);
     storage.load();

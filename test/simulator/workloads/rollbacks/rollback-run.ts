@@ -207,7 +207,10 @@ export class RollbackRun {
     await this.wait(CHANGE_MS);
     checkMinting(simulation);
     await this.checkStates();
-    await this.expectSoon('convergence', () => undelivered(simulation)[0] ?? divergence(simulation, clients.objectKeys));
+    await this.expectSoon(
+      'convergence',
+      () => undelivered(simulation)[0] ?? divergence(simulation, clients.objectKeys),
+    );
     if (simulation.violations.length === 0) await clients.check();
   }
 
