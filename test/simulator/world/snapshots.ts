@@ -7,8 +7,8 @@ import { LABEL } from './world.ts';
 const RETRY_MS = 47;
 /** A starting node has asked its peers by then. */
 const ASKED_MS = 1200;
-/** A fault may wait so long for its moment, and connections for their next attempt. */
-const AFTERMATH_MS = 2000;
+/** A crash or an outage may wait so long for its moment. */
+const MOMENT_MS = 1500;
 /** These keep no peer from remembering a heartbeat, or from telling of it in time. */
 const HARMLESS: readonly Fault['kind'][] = ['snapshot', 'disk', 'fill', 'clock', 'rot', 'move', 'late-view', 'join'];
 
@@ -22,13 +22,14 @@ export class Snapshots {
     private readonly ledger: Ledger,
   ) {}
 
-  strike({ node, liveMs }: Extract<Fault, { kind: 'snapshot' }>): void {
+  strike(fault: Extract<Fault, { kind: 'snapshot' }>): void {
+    const { node, liveMs } = fault;
     const { simulation, ledger } = this;
     const machine = simulation.machine(node);
     const { store, losses, lifeNumber } = machine;
     const { metadata, servingState } = machine.node?.membership ?? {};
     if (store === undefined || metadata === undefined || servingState?.actor === undefined || machine.isLost)
-      return simulation.tally.note('a loss was left out');
+      return this.later(RETRY_MS, () => this.strike(fault));
     const [putBack, sequence] = [machine.disk.image(), store.lastSequence];
     const isWitness = (peer: Machine): boolean =>
       // biome-ignore lint/complexity/useLiteralKeys: TypeScript lets private members be read in this form only
@@ -36,10 +37,9 @@ export class Snapshots {
       peer.sees(machine) &&
       this.areUndisturbed([node, peer.index]);
     const attempt = (): void => {
-      if (simulation.healed || machine.losses !== losses || machine.lifeNumber !== lifeNumber)
-        return simulation.tally.note('a loss was left out');
-      if (!simulation.members.some(isWitness) || !ledger.canGoBack(machine))
-        return void simulation.world.schedule(RETRY_MS, LABEL.fault, attempt);
+      // After a restart, the snapshot would be an ordinary older copy.
+      if (machine.losses !== losses || machine.lifeNumber !== lifeNumber) return this.strike(fault);
+      if (!simulation.members.some(isWitness) || !ledger.canGoBack(machine)) return this.later(RETRY_MS, attempt);
       ledger.loses(machine);
       machine.crash(false, false);
       putBack();
@@ -47,7 +47,12 @@ export class Snapshots {
       machine.loseFolder(metadata.id);
       machine.start();
     };
-    simulation.world.schedule(liveMs, LABEL.fault, attempt);
+    this.later(liveMs, attempt);
+  }
+
+  private later(ms: number, task: () => void): void {
+    const { simulation } = this;
+    simulation.world.schedule(ms, LABEL.fault, () => (simulation.healed ? simulation.tally.note('a loss was left out') : task()));
   }
 
   private areUndisturbed(nodes: readonly number[]): boolean {
@@ -55,7 +60,8 @@ export class Snapshots {
     return plan.faults.every((fault) => {
       if (HARMLESS.includes(fault.kind)) return true;
       if ('node' in fault && fault.kind !== 'recover' && !nodes.includes(fault.node)) return true;
-      const endMs = fault.atMs + ('forMs' in fault ? fault.forMs : 0) + AFTERMATH_MS;
+      const waitMs = fault.kind === 'crash' || fault.kind === 'outage' ? MOMENT_MS : 0;
+      const endMs = fault.atMs + ('forMs' in fault ? fault.forMs : 0) + waitMs;
       return sinceReadyMs + ASKED_MS < fault.atMs || sinceReadyMs > endMs;
     });
   }
