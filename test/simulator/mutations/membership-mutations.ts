@@ -169,9 +169,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     file: 'replication/membership/joining/flushed-logs.js',
     find: 'this.store.flushedSequence',
     replace: 'this.store.lastSequence',
-    checkers: ['lost folders'],
-    features: ['keys', 'crash', 'hanging-disk', 'slow-disks'],
-    seedsMax: 200,
+    test: 'test/integration/recovery/copied-folders.test.ts',
   },
   {
     name: 'zones are not looked at when owners are chosen',

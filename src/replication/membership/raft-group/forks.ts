@@ -4,7 +4,8 @@
  * and so does not look for it: the nodes would keep different states, or overwrite each other's.
  *
  * Each Raft message says which entry its sender has last committed. Index and term name that entry even across a fork,
- * because a process skips terms before its first campaign ({@link skippedTermsAt}).
+ * because a process skips terms before its first campaign ({@link skippedTermsAt}). {@link TermHistory} knows the terms
+ * of compacted entries.
  */
 
 import { z } from 'zod';

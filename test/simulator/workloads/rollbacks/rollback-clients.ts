@@ -114,7 +114,8 @@ export class RollbackClients {
     simulation.say('client', `#${put.value} put ${key} at ${machine.id}, over [${put.replaces}]`);
     const change = { kind: 'put', value: Buffer.from(String(put.value)), contentType: '', meta: [] } as const;
     const beganIn = this.time;
-    const { quorum } = await sendAlone(machine, { bucket: BUCKET, key, change, context: read.context }, TIMEOUT_MS);
+    const write = { bucket: BUCKET, key, change, context: read.context, returnValue: false };
+    const { quorum } = await sendAlone(machine, write, TIMEOUT_MS);
     simulation.say('client', `#${put.value} written by ${quorum.timings.map(({ node }) => node)}`);
     if (this.time === 'before') put.promise = 'was acknowledged before the copies';
     if (beganIn !== 'after') return;
