@@ -85,7 +85,12 @@ const EPISODES = {
   }),
   wipe: (dice, shape, atMs) => ({ kind: 'wipe', atMs, node: aNode(dice, shape) }),
   'old-folder': (dice, shape, atMs) => ({ kind: 'restore', atMs, node: aNode(dice, shape), liveMs: aWhile(dice) }),
-  snapshot: (dice, shape, atMs) => ({ kind: 'snapshot', atMs: atMs / 2, node: aNode(dice, shape), liveMs: aWhile(dice) / 2 }),
+  snapshot: (dice, shape, atMs) => ({
+    kind: 'snapshot',
+    atMs: atMs / 2,
+    node: aNode(dice, shape),
+    liveMs: aWhile(dice) / 2,
+  }),
   stutter: (dice, shape, atMs) => ({
     kind: 'stutter',
     atMs,

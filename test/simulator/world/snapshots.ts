@@ -52,7 +52,9 @@ export class Snapshots {
 
   private later(ms: number, task: () => void): void {
     const { simulation } = this;
-    simulation.world.schedule(ms, LABEL.fault, () => (simulation.healed ? simulation.tally.note('a loss was left out') : task()));
+    simulation.world.schedule(ms, LABEL.fault, () =>
+      simulation.healed ? simulation.tally.note('a loss was left out') : task(),
+    );
   }
 
   private areUndisturbed(nodes: readonly number[]): boolean {
