@@ -129,9 +129,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     file: 'replication/membership/raft-group/metadata-group.js',
     find: 'if (this.forks.check(from, message, packet))',
     replace: 'if (false)',
-    checkers: ['raft', 'rollback', 'liveness', 'invariant'],
-    among: 'rollback plans',
-    seedsMax: 20,
+    test: 'test/integration/recovery/copied-folders.test.ts',
   },
   {
     name: 'a compacted entry shows no fork',
