@@ -70,8 +70,10 @@ export interface Updated {
   readonly lifeMs: number | undefined;
   /** If it is empty, the request gets the new version instead, as after a put. */
   readonly reply: Uint8Array;
-  /** 32 bits of the reply, stored in the receipt's `tag`. A retry gets only these. */
+  /** 32 bits of the reply, stored in the receipt's `tag`. */
   readonly shortReply: number;
+  /** The short reply is not all of the reply, so the owners are to keep that for the request's hedges. */
+  readonly isReplyKept?: boolean | undefined;
   /** The new value of a counter, if its receipt is to store it. */
   readonly sum?: number | undefined;
 }

@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
 import { eventually } from '../../support/eventually.ts';
+import { TestClient } from '../../support/redis-server.ts';
 import { releasedProgram } from '../../support/releases.ts';
 import { send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
@@ -21,7 +22,7 @@ beforeAll(async () => {
     IDS.map((id) => cluster.url(id)),
     { retryWrites: true },
   );
-  await client.bucket('locks').configure({ conflict: 'linearizable' });
+  for (const bucket of ['locks', 'redis']) await client.bucket(bucket).configure({ conflict: 'linearizable' });
 });
 afterAll(() => cluster.remove());
 
@@ -50,6 +51,9 @@ async function textOf(bucket: string, key: string): Promise<string> {
   return found.kind === 'value' ? found.text() : found.kind;
 }
 
+/** The Redis client's node, which must stay up. It has the previous release at first. */
+let redisNode = 'n5';
+
 /** Clients that wait for each response, and check it. None may get an error. */
 const CLIENTS: readonly ((turn: number) => Promise<void>)[] = [
   async (turn) => {
@@ -73,6 +77,16 @@ const CLIENTS: readonly ((turn: number) => Promise<void>)[] = [
     await set.add(`${turn}`, { expires: LATE });
     await set.remove(`${turn}`);
     expect([...(await set.get())]).toEqual(['first']);
+  },
+  async (turn) => {
+    const redis = new TestClient(cluster.httpPort(redisNode));
+    const [key, job] = [`jobs${turn % 10}`, `job${turn}`];
+    try {
+      expect(await redis.ask(`RPUSH ${key} ${job}`)).toBe(':1\r\n');
+      expect(await redis.ask(`LPOP ${key}`)).toBe(`$${job.length}\r\n${job}\r\n`);
+    } finally {
+      redis.close();
+    }
   },
 ];
 
@@ -114,6 +128,7 @@ it('loses no write, fails no request, and sets keep their expiry', async () => {
     await awaitTurns();
     await changeSets(0);
     for (const [step, [id, program]] of STEPS.entries()) {
+      if (id === 'n3') redisNode = 'n1';
       await cluster.kill([id], 'SIGTERM');
       await awaitTurns();
       await cluster.start([id], program);

@@ -27,6 +27,7 @@ import { RAFT_MUTATIONS } from './raft-mutations.ts';
 import { RECEIPT_MUTATIONS } from './receipt-mutations.ts';
 import { REDIS_MUTATIONS } from './redis-mutations.ts';
 import { REPAIR_MUTATIONS } from './repair-mutations.ts';
+import { REPLY_MUTATIONS } from './reply-mutations.ts';
 import { REQUEST_MUTATIONS } from './request-mutations.ts';
 import { RETIREMENT_MUTATIONS } from './retirement-mutations.ts';
 import { SETTINGS_MUTATIONS } from './settings-mutations.ts';
@@ -54,6 +55,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...RAFT_MUTATIONS,
   ...PAXOS_MUTATIONS,
   ...PATCH_MUTATIONS,
+  ...REPLY_MUTATIONS,
   ...PAGE_MUTATIONS,
   ...REDIS_MUTATIONS,
   ...BACKUP_MUTATIONS,

@@ -20,6 +20,7 @@ import {
   Acceptors,
   type ReplyAfterFlush,
 } from '../../../src/features/linearizable/acceptor/acceptors.ts';
+import { KeptReplies } from '../../../src/features/linearizable/acceptor/kept-replies.ts';
 import { KeyHistories } from '../../../src/features/linearizable/acceptor/key-histories.ts';
 import { readPromiseReply, writePromiseReply } from '../../../src/features/linearizable/acceptor/paxos-messages.ts';
 import { PromiseStore } from '../../../src/features/linearizable/acceptor/promise-store.ts';
@@ -119,6 +120,8 @@ export class Owner {
   /** The latest versions that it has proposed and a quorum has accepted. */
   ownVersions = new OwnVersions();
   histories = new KeyHistories();
+  /** Stays empty: the updates of this model have short replies. */
+  readonly keptReplies = new KeptReplies({ monotonicMs: () => 0 }, () => true);
   archive = this.newArchive();
   /** The clocks of the others since they refuse the ballots that are in doubt. */
   doubtful: { readonly timestamp: Timestamp; readonly stage: number; readonly clocks: Map<number, DotSet> } | undefined;

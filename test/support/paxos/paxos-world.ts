@@ -534,6 +534,7 @@ export class PaxosWorld {
       histories,
       archive,
       ownVersions,
+      keptReplies: at.keptReplies,
       acceptorCalls: { addressOf: ({ partition, key }) => ({ epoch: epoch(at.stage), partition, key }), votersOf },
       clock: { monotonicMs: () => this.nowMs },
       peerClocks: { nowMs: at.wallMs },

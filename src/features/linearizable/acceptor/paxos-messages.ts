@@ -5,10 +5,12 @@
  *              -> the prior promise, and the accepted version if it is later than the baseline; or a nack
  *     accept   a version -> nothing, or a nack (the higher ballot)
  *     floor    a timestamp, for a partition -> the owner's causal clock, once it rejects all ballots up to it
+ *
+ * In a promise and in an accept, the replies of a version precede it (./kept-replies.ts).
  */
 
 import { type ByteReader, ByteWriter, DecodeError } from '../../../core/bytes.ts';
-import { readDot, writeDot } from '../../../core/causality/dot.ts';
+import { type Dot, readDot, writeDot } from '../../../core/causality/dot.ts';
 import { writeDotSet } from '../../../core/causality/dot-set.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
@@ -21,6 +23,7 @@ import type { PromiseReply } from '../paxos/acceptor.ts';
 import { compareToBaseline, expandReply } from '../paxos/acceptor.ts';
 import { type Ballot, isNack, NO_BALLOT, readBallot, writeBallot } from '../paxos/ballot.ts';
 import type { Acceptors } from './acceptors.ts';
+import { type KeptReplies, readReplies, type VersionReplies, writeReplies } from './kept-replies.ts';
 
 /** Paxos phase 1. */
 export const PREPARE = defineMethod('promise', 10, {
@@ -43,7 +46,7 @@ const out = new ByteWriter();
 const ACCEPTED = new Uint8Array(0);
 
 /** Lets this node's acceptor answer the messages of other nodes. */
-export function servePaxos(calls: Calls, acceptors: Acceptors, store: Store): void {
+export function servePaxos(calls: Calls, acceptors: Acceptors, keptReplies: KeptReplies, store: Store): void {
   // Replies await a flush regardless of the cluster's durability: an owner that forgets its vote could vote twice.
   const flushed = (sequence: Sequence) => (sequence === 0 ? undefined : store.durable(sequence, 'flush'));
 
@@ -53,13 +56,18 @@ export function servePaxos(calls: Calls, acceptors: Acceptors, store: Store): vo
     const baseline = readBallot(body);
     body.end();
     const { reply, sequence } = ballot === NO_BALLOT ? acceptors.read(address) : acceptors.prepare(address, ballot);
-    writePromiseReply(out.reset(), reply, baseline);
+    // The version that a query finds is never proposed again, so it needs no replies.
+    const repliesOf = ballot === NO_BALLOT ? undefined : (dot: Dot) => keptReplies.ofVersion(address.key, dot);
+    writePromiseReply(out.reset(), reply, baseline, repliesOf);
     return sequence === 0 ? request.reply(out.view()) : request.replyAfter(flushed(sequence), out.copy());
   });
 
   calls.serve(ACCEPT, (body, request) => {
     const address = readAddress(body);
-    const { reply: nack, sequence } = acceptors.accept(address, { dot: readDot(body), version: body.rest() });
+    const [replies, dot] = [readReplies(body), readDot(body)];
+    // Even if this acceptor rejects the version, repair may bring it.
+    if (replies !== undefined) keptReplies.keep(address.key, dot, replies);
+    const { reply: nack, sequence } = acceptors.accept(address, { dot, version: body.rest() });
     if (nack !== undefined) writeBallot(out.reset().u8(NACK), nack);
     return request.replyAfter(flushed(sequence), nack === undefined ? ACCEPTED : out.copy());
   });
@@ -84,29 +92,47 @@ const EARLIER = 1;
 const SAME = 2;
 const LATER = 3;
 
-export function writePromiseReply(out: ByteWriter, reply: PromiseReply | Ballot, baseline: Ballot): void {
+export function writePromiseReply(
+  out: ByteWriter,
+  reply: PromiseReply | Ballot,
+  baseline: Ballot,
+  repliesOf?: (version: Dot) => VersionReplies | undefined,
+): void {
   if (isNack(reply)) return writeBallot(out.u8(NACK), reply);
   const { promised, accepted } = reply;
   const comparison = compareToBaseline(baseline, accepted);
   if (accepted !== undefined && comparison === 'later') {
     writeBallot(out.u8(LATER), promised);
+    writeReplies(out, repliesOf?.(accepted.dot));
     writeDot(out, accepted.dot);
     out.raw(accepted.version);
   } else writeBallot(out.u8(comparison === 'same' ? SAME : EARLIER), promised);
 }
 
 /** `baseline`: the version whose ballot was in the request. Errors: DecodeError. */
-export function readPromiseReply(source: ByteReader, baseline: Sibling | undefined): PromiseReply | Ballot {
+export function readPromiseReply(
+  source: ByteReader,
+  baseline: Sibling | undefined,
+  onReplies?: (version: Dot, replies: VersionReplies) => void,
+): PromiseReply | Ballot {
   const kind = source.u8();
   const ballot = readBallot(source);
   if (kind === NACK) return ballot;
   if (kind > LATER) throw new DecodeError(`a vote of kind ${kind}`);
   if (kind !== LATER) return expandReply(baseline, kind === SAME ? 'same' : 'earlier', ballot);
-  return { promised: ballot, accepted: { dot: readDot(source), version: Uint8Array.from(source.rest()) } };
+  const [replies, dot] = [readReplies(source), readDot(source)];
+  if (replies !== undefined) onReplies?.(dot, replies);
+  return { promised: ballot, accepted: { dot, version: Uint8Array.from(source.rest()) } };
 }
 
-export function writeAcceptRequest(out: ByteWriter, address: KeyAddress, { dot, version }: Sibling): void {
+export function writeAcceptRequest(
+  out: ByteWriter,
+  address: KeyAddress,
+  { dot, version }: Sibling,
+  replies: VersionReplies | undefined,
+): void {
   writeAddress(out, address);
+  writeReplies(out, replies);
   writeDot(out, dot);
   out.raw(version);
 }

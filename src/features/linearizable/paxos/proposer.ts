@@ -58,6 +58,7 @@ export type Step =
 
 const WAIT: Step = { kind: 'wait' };
 const NO_NEW_PAGES: readonly Page[] = [];
+const NO_REPLIES: readonly ProposedReply[] = [];
 
 /** An origin that is further ahead is rejected, or a sender's wrong clock would drag the key's timestamps along. */
 const ORIGIN_AHEAD = timestampAt(1000);
@@ -80,6 +81,7 @@ export interface RequestResult {
 
 interface BaseState {
   readonly current: Sibling | undefined;
+  readonly isChosen: boolean;
   readonly nowMs: number;
 }
 
@@ -143,6 +145,21 @@ export class Proposer<N> {
   /** The version that a proposal under the current ballot replaces. */
   get current(): Sibling | undefined {
     return this.baseState?.current;
+  }
+
+  /** {@link Proposer.current}, unless it is known to be chosen. */
+  get unchosen(): Sibling | undefined {
+    return this.baseState?.isChosen === true ? undefined : this.current;
+  }
+
+  /** The replies of the updates in the current proposal, as far as their receipts cannot hold them. */
+  get repliesToKeep(): readonly ProposedReply[] {
+    const updates = this.lazyUpdates;
+    if (updates === undefined) return NO_REPLIES;
+    return this.results.flatMap(({ verdict }, index) => {
+      const change = this.requests[index]?.write?.change;
+      return (verdict === 'change' && change?.kind === 'update' && updates.replyToKeep(change)) || NO_REPLIES;
+    });
   }
 
   /** Excludes a request that has timed out from later proposals. */
@@ -263,7 +280,7 @@ export class Proposer<N> {
    */
   skipPrepare(ballot: Ballot, electorate: Electorate<N>, current: Sibling, nowMs: number): void {
     this.prepare(ballot, electorate);
-    this.baseState = { current, nowMs };
+    this.baseState = { current, isChosen: true, nowMs };
   }
 
   /** `state` is the acceptor's state before the promise. */
@@ -273,7 +290,7 @@ export class Proposer<N> {
     this.promises = promises.set(by, state);
     if (!this.isQuorum([...promises.keys()])) return WAIT;
     const { current, isChosen } = this.electorate.highestAccepted(promises);
-    this.baseState = { current, nowMs };
+    this.baseState = { current, isChosen, nowMs };
     // Each patch would be computed for this version, although all but the first will be applied to another.
     const results =
       this.hasPatches && this.needsVersionAfter(current, nowMs) ? undefined : this.evaluate(current, nowMs);

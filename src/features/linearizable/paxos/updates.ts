@@ -84,6 +84,11 @@ export class Updates {
     return this.applied.findLast((one) => one.update === update);
   }
 
+  /** That of its last proposal, unless the receipt has all of it. */
+  replyToKeep(update: Update): ProposedReply | undefined {
+    return this.latest.get(update)?.updated.isReplyKept === true ? this.lastProposalOf(update) : undefined;
+  }
+
   /** Undefined if another coordinator has applied it. The last match counts: a withdrawn proposal's dot is reused. */
   replyOf(update: Update, dot: Dot): ProposedReply | undefined {
     return this.applied.findLast((one) => one.update === update && sameDot(one.dot, dot));

@@ -9,6 +9,7 @@ import { requireView } from '../../../replication/coordinator/coordinator-deps.t
 import type { Channel } from '../../../replication/coordinator/driver/channel.ts';
 import type { MembershipView } from '../../../replication/membership/membership-view.ts';
 import type { KeyAddress } from '../../../replication/replica/messages/key-address.ts';
+import type { KeptReplies } from '../acceptor/kept-replies.ts';
 import {
   ACCEPT,
   PREPARE,
@@ -34,7 +35,10 @@ export class AcceptorCalls {
   /** By partition, until the view changes. */
   private readonly electorates = new Map<QuorumLevel, Electorate<NodeId>[]>();
 
-  constructor(private readonly deps: CoordinatorDeps) {
+  constructor(
+    private readonly deps: CoordinatorDeps,
+    private readonly keptReplies: KeptReplies,
+  ) {
     this.batchers = {
       query: new CallBatcher(deps.calls, PREPARE),
       prepare: new CallBatcher(deps.calls, PREPARE),
@@ -105,6 +109,7 @@ export class AcceptorCalls {
 
   private newChannel(kind: AcceptorMessage['kind']): AcceptorChannel {
     const { store, hlc, clock } = this.deps;
+    const { keptReplies } = this;
     const calls = this.batchers[kind];
     return {
       local({ own }, _timeoutMs, listener) {
@@ -125,7 +130,12 @@ export class AcceptorCalls {
         });
       },
       decode(body, message) {
-        const reply = message.kind === 'accept' ? readAcceptReply(body) : readPromiseReply(body, message.baseline);
+        const reply =
+          message.kind === 'accept'
+            ? readAcceptReply(body)
+            : readPromiseReply(body, message.baseline, (dot, replies) =>
+                keptReplies.keep(message.address.key, dot, replies),
+              );
         // This node's clock follows every ballot that it hears of, unless that is far ahead. No ballot of this node
         // could exceed such a one, so its owner counts as failed, instead of causing endless retries.
         if (reply !== undefined && isNack(reply) && reply.timestamp > hlc.last + 1)
@@ -137,6 +147,6 @@ export class AcceptorCalls {
 }
 
 function encode(out: ByteWriter, message: AcceptorMessage): void {
-  if (message.kind === 'accept') writeAcceptRequest(out, message.address, message.version);
+  if (message.kind === 'accept') writeAcceptRequest(out, message.address, message.version, message.replies);
   else writePrepareRequest(out, message.address, message.ballot, ballotOf(message.baseline));
 }

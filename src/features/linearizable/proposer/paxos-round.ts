@@ -11,15 +11,17 @@ import type { KeyAddress } from '../../../replication/replica/messages/key-addre
 import { storeErrorOf } from '../../../replication/replica/partition/record-errors.ts';
 import { checkBackpressure } from '../../../replication/replica/preconditions.ts';
 import type { Acceptors } from '../acceptor/acceptors.ts';
+import type { KeptReplies } from '../acceptor/kept-replies.ts';
 import type { KeyHistories } from '../acceptor/key-histories.ts';
 import type { PromiseStore } from '../acceptor/promise-store.ts';
 import type { ReceiptArchive } from '../archive/receipt-archive.ts';
 import { baselineVersion } from '../paxos/acceptor.ts';
 import { type Ballot, isNack, NO_BALLOT } from '../paxos/ballot.ts';
+import { receiptOf } from '../paxos/linearizable-write.ts';
 import type { AcceptorCalls } from './acceptor-calls.ts';
 import { isAheadOfOwners } from './clock-lead.ts';
 import { FastReadMachine } from './fast-read-machine.ts';
-import type { LinearizableKey, QueuedRequest } from './key-queues.ts';
+import type { LinearizableKey, LinearizableTask, ProposerReply, QueuedRequest } from './key-queues.ts';
 import type { OwnVersions } from './own-versions.ts';
 import { type AcceptorReply, Phase } from './phase.ts';
 import type { ProposalStorage, RoundPages } from './proposal-storage.ts';
@@ -42,6 +44,7 @@ export interface PaxosRoundDeps extends Pick<CoordinatorDeps, 'self' | 'hlc' | '
   readonly acceptorCalls: Pick<AcceptorCalls, 'addressOf' | 'votersOf'>;
   readonly promises: PromiseStore;
   readonly histories: KeyHistories;
+  readonly keptReplies: KeptReplies;
   readonly archive: Pick<ReceiptArchive, 'lookUp'>;
   readonly ownVersions: OwnVersions;
   readonly proposalStorage: ProposalStorage;
@@ -192,27 +195,40 @@ export class PaxosRound implements Machine<RoundMessage, AcceptorReply, undefine
   /** One atomic step: in between, the acceptor must promise nothing, and no other write may take the dots. */
   private propose(proposing: Proposing): RoundEffects {
     const { machine } = this;
-    const { acceptors, proposalStorage } = this.deps;
+    const { acceptors, proposalStorage, keptReplies } = this.deps;
     const vote = acceptors.beginOwnVote(proposing.address, proposing.ballot, machine.current);
     if (isNack(vote)) return machine.onOwnAcceptNack(vote);
     const proposal = machine.build(proposing, vote.firstDot);
     const fullOwners = proposalStorage.check(proposal);
     const next = machine.onChecked(proposing, proposal);
     if (next !== 'accept') return next;
-    return machine.onOwnAccept(proposing, proposal.version, acceptors.acceptOwn(vote, proposal.version), fullOwners);
+    const { version } = proposal;
+    const sequence = acceptors.acceptOwn(vote, version);
+    // Not earlier: the dots of a proposal that is withdrawn are used again.
+    const replies = keptReplies.ofProposal(this.key.key, machine.replies);
+    if (replies !== undefined) keptReplies.keep(this.key.key, version.dot, replies);
+    return machine.onOwnAccept(proposing, version, sequence, fullOwners, replies);
   }
 
   private respond({ outcomes, agreed }: Extract<LocalEffect, { kind: 'end' }>): RoundEffects {
-    const { ownVersions, hlc } = this.deps;
+    const { ownVersions } = this.deps;
     if (agreed?.kind === 'accept') ownVersions.onChosen(this.key.key, agreed.version.dot, agreed.address.epoch);
     this.end();
     outcomes.forEach((outcome, index) => {
       const request = this.requests[index];
       if (outcome instanceof StoreError) request?.failed(outcome);
-      // Without a clock, the machine knows only the timestamp that a new origin must exceed.
-      else request?.done('nextOrigin' in outcome ? { ...outcome, nextOrigin: hlc.next(outcome.nextOrigin) } : outcome);
+      else request?.done(this.completed(request.task, outcome));
     });
     return NO_EFFECTS;
+  }
+
+  /** Adds what the machine cannot know: a new origin, or the reply of an update that another round has applied. */
+  private completed({ key, write }: LinearizableTask, outcome: ProposerReply): ProposerReply {
+    const { hlc, keptReplies } = this.deps;
+    if ('nextOrigin' in outcome) return { ...outcome, nextOrigin: hlc.next(outcome.nextOrigin) };
+    if ('proposed' in outcome || outcome.verdict !== 'repeated' || write?.change.kind !== 'update') return outcome;
+    const receipt = receiptOf(outcome.current, write);
+    return { ...outcome, reply: outcome.reply ?? (receipt && keptReplies.replyOf(key, receipt.dot)) };
   }
 
   /**

@@ -7,6 +7,7 @@ import { type Why, whyFailed } from '../../../replication/coordinator/node-failu
 import { describeFullDisks } from '../../../replication/coordinator/routing/request-plan.ts';
 import type { KeyAddress } from '../../../replication/replica/messages/key-address.ts';
 import type { ReplyAfterFlush } from '../acceptor/acceptors.ts';
+import type { VersionReplies } from '../acceptor/kept-replies.ts';
 import type { PromiseReply } from '../paxos/acceptor.ts';
 import type { Ballot } from '../paxos/ballot.ts';
 import type { Electorate } from '../paxos/electorate.ts';
@@ -28,6 +29,7 @@ interface Accept {
   readonly kind: 'accept';
   readonly address: KeyAddress;
   readonly version: Sibling;
+  readonly replies: VersionReplies | undefined;
   readonly own: ReplyAfterFlush<undefined>;
 }
 

@@ -10,6 +10,7 @@ import { type Effect, NO_EFFECTS, type RequestEvent } from '../../../replication
 import { NO_SPACE } from '../../../replication/coordinator/node-failures.ts';
 import { describeFullDisks } from '../../../replication/coordinator/routing/request-plan.ts';
 import type { KeyAddress } from '../../../replication/replica/messages/key-address.ts';
+import { fitInOneVersion, type RoundReplies, type VersionReplies } from '../acceptor/kept-replies.ts';
 import { type Ballot, isNack, NO_BALLOT, nextBallot } from '../paxos/ballot.ts';
 import { hasExpired } from '../paxos/linearizable-write.ts';
 import { type LocalKnowledge, Proposer, type RequestResult, type Step } from '../paxos/proposer.ts';
@@ -152,14 +153,23 @@ export class RoundMachine {
     return this.proposer.current;
   }
 
-  /** `first`: the next unused dot of this node. Errors: MissingPages. */
+  /** `first`: the next unused dot of this node. Errors: MissingPages; overloaded, which splits the round. */
   build({ address, ballot, voters: { electorate } }: Proposing, first: Dot): Proposal {
-    const { proposer } = this;
+    const { proposer, isDivisible } = this;
     const version = proposer.propose(first);
     this.state = BUILT;
+    if (isDivisible && !fitInOneVersion(proposer.repliesToKeep))
+      throw new StoreError('overloaded', 'the replies of these requests are too large for one round');
     const pages = proposer.unstoredPages(version);
     const isExemptFromQuota = this.tasks.every(isRestoring);
     return { address, ballot, electorate, version, replaces: proposer.current, pages, isExemptFromQuota };
+  }
+
+  /** Of the proposal that was built last. */
+  get replies(): RoundReplies {
+    const { repliesToKeep: own, unchosen } = this.proposer;
+    const keepMs = own.length === 0 ? 0 : Math.max(...this.tasks.map(({ timeoutMs }) => timeoutMs));
+    return { keepMs, own, unchosen: unchosen?.dot };
   }
 
   /** `accept`: this node's acceptor is to store the proposal, and `onOwnAccept` follows (rule pages-before-head). */
@@ -170,11 +180,17 @@ export class RoundMachine {
   }
 
   /** This node's vote counts once `sequence` is flushed. The `full` owners have no space, and are not asked. */
-  onOwnAccept(proposing: Proposing, version: Sibling, sequence: Sequence, full: readonly NodeId[]): RoundEffects {
+  onOwnAccept(
+    proposing: Proposing,
+    version: Sibling,
+    sequence: Sequence,
+    full: readonly NodeId[],
+    replies?: VersionReplies,
+  ): RoundEffects {
     const { address, ballot, voters } = proposing;
     const asked =
       full.length === 0 ? voters : { ...voters, others: voters.others.filter((one) => !full.includes(one)) };
-    this.phase = new Phase({ kind: 'accept', address, version, own: { reply: undefined, sequence } }, asked);
+    this.phase = new Phase({ kind: 'accept', address, version, replies, own: { reply: undefined, sequence } }, asked);
     this.state = { kind: 'voting', phase: this.phase, ballot };
     for (const owner of full) {
       this.phase.recordFailure(owner, NO_SPACE);
@@ -225,16 +241,22 @@ export class RoundMachine {
 
   /** A local effect has failed. Unless a write was proposed, another owner may take its request over. */
   onError(error: StoreError): RoundEffects {
-    const { proposer, tasks } = this;
+    const { tasks } = this;
     this.withdrawProposal();
     // A single request may be the cause: a full disk still accepts writes that add no data.
-    if (proposer.waitingCount > 1 && !tasks.some((_, index) => proposer.hasProposed(index))) return { kind: 'split' };
+    if (this.isDivisible) return { kind: 'split' };
     const outcomes = tasks.map(({ write }, index) =>
       write === undefined && error.code === 'disk-full'
         ? this.noQuorumError(index, `since ${describeFullDisks([{ node: this.self, ...NO_SPACE }])}`)
         : withOutcome(error, this.outcomeOfFailure(index)),
     );
     return this.end(outcomes);
+  }
+
+  /** Whether several requests wait, and each can start over in a round of its own. */
+  private get isDivisible(): boolean {
+    const { proposer, tasks } = this;
+    return proposer.waitingCount > 1 && !tasks.some((_, index) => proposer.hasProposed(index));
   }
 
   /** Nothing was sent yet, so all that the round knows comes from this node. */

@@ -178,10 +178,21 @@ describe('an update that a hedge finds applied', () => {
     expect(repeated(17)[1]).toBe('repeated');
   });
 
-  it('otherwise waits for the proposer that has it', () => {
+  it('otherwise waits for its proposer, and asks the other owners', () => {
     const [play, effects] = repeated(0);
     const reply = Uint8Array.of(1);
-    expect([effects, play.on('timer'), play.reply('a', outcome('change', { reply }))]).toEqual(['', '', 'change']);
+    expect([effects, play.on('timer'), play.reply('a', outcome('change', { reply }))]).toEqual([
+      'hedge c 100',
+      '',
+      'change',
+    ]);
+    expect(play.result?.outcome.reply).toBe(reply);
+  });
+
+  it('takes the reply that another owner has kept, without waiting for its proposer', () => {
+    const [play] = repeated(0);
+    const reply = Uint8Array.of(1);
+    expect(play.reply('c', outcome('repeated', { reply }))).toBe('repeated');
     expect(play.result?.outcome.reply).toBe(reply);
   });
 
@@ -189,6 +200,7 @@ describe('an update that a hedge finds applied', () => {
     const current = versionBy(put('x', { tag: 0 }), ballot(5));
     const reply = Uint8Array.of(1);
     const [[late], [other]] = [repeated(0), repeated(0)];
+    other.lose('c');
     late.reply('a', { proposed: { dot: current.dot, reply } });
     other.reply('a', { proposed: { dot: { ...current.dot, counter: 4 }, reply } });
     const early = new Play({ write: { ...put('x'), change: swapFor('x') } });
@@ -198,8 +210,9 @@ describe('an update that a hedge finds applied', () => {
     expect([late, early, other].map(({ result }) => result?.outcome.reply)).toEqual([reply, reply, undefined]);
   });
 
-  it('succeeds without the reply if that proposer is lost or stays silent', () => {
-    expect([repeated(0)[0].lose('a'), repeated(0)[0].on('deadline')]).toEqual(['repeated', 'repeated']);
+  it('succeeds without the reply if all other owners are lost or stay silent', () => {
+    const [play] = repeated(0);
+    expect([play.lose('a'), play.lose('c'), repeated(0)[0].on('deadline')]).toEqual(['', 'repeated', 'repeated']);
   });
 });
 

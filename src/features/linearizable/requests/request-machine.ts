@@ -7,6 +7,8 @@
  * 3. All attempts at a write have the same origin, so at most one applies it (`src/features/linearizable/paxos/origins.ts`).
  * 4. A reply that nothing has changed counts only if no other attempt can still apply the write.
  * 5. The write gets a new origin only if no attempt with the old one has applied it, and none can.
+ * 6. If a proposer finds an update applied but lacks its reply, all other owners are asked: a majority has had it
+ *    (`src/features/linearizable/acceptor/kept-replies.ts`).
  */
 
 import { sameDot } from '../../../core/causality/dot.ts';
@@ -22,7 +24,7 @@ import {
   NO_EFFECTS,
   type RequestEvent,
 } from '../../../replication/coordinator/driver/machine.ts';
-import { type LinearizableWrite, receiptOf, writeDotOf } from '../paxos/linearizable-write.ts';
+import { isPatchWrite, type LinearizableWrite, receiptOf, writeDotOf } from '../paxos/linearizable-write.ts';
 import type { ProposedReply } from '../paxos/updates.ts';
 import type { FastReadMachine } from '../proposer/fast-read-machine.ts';
 import type { LinearizableOutcome, OriginRejection, ProposerReply } from '../proposer/key-queues.ts';
@@ -68,7 +70,7 @@ export interface RequestOptions {
 type State =
   | { readonly kind: 'reading'; readonly read: FastReadMachine }
   | { readonly kind: 'forwarding' }
-  /** The update was applied, but only the proposer that did so has its reply, or the value of a patch. */
+  /** The update was applied, but another owner has its reply. Only its proposer has the value of a patch. */
   | { readonly kind: 'awaiting-reply'; readonly result: RequestResult }
   | { readonly kind: 'ended' };
 
@@ -167,9 +169,10 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
   }
 
   private onAnswer(outcome: LinearizableOutcome, attempt: Attempt, overtaken: readonly NodeId[]): Effects {
-    if (this.inFlight.length > 0 && this.lacksReply(outcome)) {
+    if (this.lacksReply(outcome)) {
+      const effects = isPatchWrite(this.options.write) ? NO_EFFECTS : this.askOthersThan(attempt.to);
       this.state = { kind: 'awaiting-reply', result: { outcome, overtaken } };
-      return NO_EFFECTS;
+      return this.inFlight.length > 0 ? effects : this.respond(outcome, overtaken);
     }
     if (isApplied(outcome) || outcome.isCancelled === true || !this.mayBeApplied)
       return this.respond(outcome, overtaken);
@@ -179,7 +182,18 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     return this.inFlight.length === 0 ? this.tryNext() : NO_EFFECTS;
   }
 
-  /** Whether the reply of an applied update is lost: its receipt has the tag 0 if the reply does not fit in 32 bits. */
+  /** That includes owners that were tried before: they may have got the reply since. */
+  private askOthersThan(lacking: NodeId): Effects {
+    const { inFlight, origin } = this;
+    const attempts = this.options
+      .proposers()
+      .filter((owner) => owner !== lacking && !inFlight.some(({ to }) => to === owner))
+      .map((to): Attempt => ({ kind: 'attempt', to, origin, isHedge: true }));
+    this.inFlight = [...inFlight, ...attempts];
+    return attempts.map((message) => ({ kind: 'send', to: message.to, message }));
+  }
+
+  /** Whether the reply of an applied update is missing: its receipt has the tag 0 if the reply does not fit in 32 bits. */
   private lacksReply({ verdict, reply, current }: LinearizableOutcome): boolean {
     const { write } = this.options;
     if (verdict !== 'repeated' || write?.change.kind !== 'update') return false;

@@ -91,8 +91,8 @@ export const takenIn = (reply: number): readonly [start: number, count: number] 
 /**
  * `END COUNT MODE SEEN...` takes up to COUNT items if the first one is among those seen, and the others follow in the
  * same order. So nodes that have seen the same items can each take some, in one round trip to the owners. In mode
- * `any`, it takes a single seen item wherever it is. The reply encodes which items were taken as a number: unlike the
- * items themselves, that is stored with the key and survives the loss of a coordinator.
+ * `any`, it takes a single seen item wherever it is. The reply encodes which items were taken as a number, which
+ * fits in the update's receipt.
  */
 export const TAKE = write(4, ANY_NUMBER, (before, { args: [word, count, mode, ...seen], ...env }) => {
   const end = word as End;

@@ -10,7 +10,7 @@ import { Encoded, Failure, inOnePiece, LongReply, Members, OK, type Reply } from
 import { isRejectedTogether } from '../protocol/size-errors.ts';
 import { withPublications } from '../pubsub/publications.ts';
 
-/** The replies to an update of `count` steps. After a retry, only the short reply in its receipt may be left. */
+/** The replies to an update of `count` steps. After a hedge, there may be only the short reply in its receipt. */
 export function repliesOf({ updated }: WriteResult, count: number): readonly Reply[] {
   if (updated?.reply !== undefined) return decodeReplies(updated.reply);
   return repliesFromShortReply(updated?.shortReply ?? UNKNOWN, count);
@@ -48,7 +48,8 @@ export function decodeReplies(encoded: Uint8Array): readonly Reply[] {
   return replies;
 }
 
-const UNKNOWN = 0;
+/** The short reply of replies that do not fit in it. */
+export const UNKNOWN = 0;
 const ALL_OK = 1;
 const NULL = 2;
 const FIRST_NUMBER = 16;

@@ -15,7 +15,7 @@ import { encodePublications } from '../pubsub/publications.ts';
 import { LUA_COMMANDS, scriptStepsTaken } from '../scripts/lua-command.ts';
 import { ADDPIECE } from './add-piece.ts';
 import { applyCommand, entryOf, toStore } from './hash-expiry.ts';
-import { encodeReplies, shortReplyOf } from './update-replies.ts';
+import { encodeReplies, shortReplyOf, UNKNOWN } from './update-replies.ts';
 import { ValueEncoder } from './value-encoder.ts';
 
 export interface StepsOptions {
@@ -118,12 +118,14 @@ class RedisUpdate implements Update {
     const expiresMs = after && toStore(after).expiresMs;
     const lifeMs = expiresMs === NEVER ? UNLIMITED : expiresMs;
     const pages = change?.kind === 'put' ? change.pages : undefined;
+    const [publications, shortReply] = [encodePublications(replies), shortReplyOf(texts)];
     return {
       change,
       pages,
       lifeMs,
-      reply: encodeReplies(texts, encodePublications(replies), scriptStepsTaken() - stepsBefore),
-      shortReply: shortReplyOf(texts),
+      reply: encodeReplies(texts, publications, scriptStepsTaken() - stepsBefore),
+      shortReply,
+      isReplyKept: shortReply === UNKNOWN || publications !== undefined,
     };
   }
 
