@@ -32,8 +32,6 @@ export const EXCUSES = {
   'losers may have filled the key': 'a write with a context from the isolated node can replace siblings',
   'the winner was overwritten while its bucket left lww': 'A value that lost just before the change',
   'a forwarded increment is hedged late': 'until the owner has been slow for a quarter of a second',
-  'only the bad node had the reply': 'Only the node that applied the command has its reply',
-  'the reply was lost with the bad node': 'the client may get an error although the command was applied',
 } as const;
 
 export type Excuse = keyof typeof EXCUSES;

@@ -28,8 +28,6 @@ interface Ending {
   readonly failure?: string | undefined;
   /** What the request waited for, as far as its node tells. */
   readonly explanation?: unknown;
-  /** The nodes in the quorum of its result. */
-  readonly voters?: readonly NodeId[];
 }
 
 /** Times the requests of a plan with a bad node, for `checkLatency`. */
@@ -131,7 +129,6 @@ function endingOf(result: GetResult | WriteResult): Ending {
   return {
     failure: text.startsWith('-') ? text.trim() : undefined,
     explanation: result.explanation ?? result.quorum,
-    voters: result.quorum.timings.map(({ node }) => node),
   };
 }
 

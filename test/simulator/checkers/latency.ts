@@ -1,8 +1,6 @@
-import { SUSPECT_AFTER_MS } from '../../../src/replication/membership/failure-detection/failure-detector.ts';
 import type { Excuse } from '../excuses.ts';
 import type { BadSpell } from '../planning/bad-node-plan.ts';
 import { idOf } from '../planning/cluster-shape.ts';
-import type { Fault, Plan } from '../planning/plan.ts';
 import type { Simulation } from '../simulation.ts';
 import type { TimedRequest } from '../stopwatch.ts';
 import type { Tally } from '../totals.ts';
@@ -20,7 +18,7 @@ export const MAX_MARGIN_MS = 75;
  * 3. At most 1 % of the requests of a kind take {@link P99_MARGIN_MS} longer than its calm p99. A run is only a sample:
  *    see {@link lateMax}, and {@link latencyOverAllSeeds} for the stricter limit on many runs.
  *
- * {@link excuseOf} has the exceptions.
+ * {@link excuseOf} has the exception.
  */
 export function checkLatency(simulation: Simulation): void {
   const { plan, stopwatch, tally } = simulation;
@@ -50,14 +48,14 @@ function checkSpell(
   requests: readonly TimedRequest[],
   calm: readonly TimedRequest[],
 ): void {
-  const { plan, tally } = simulation;
+  const { tally } = simulation;
   const judged: TimedRequest[] = [];
   for (const request of requests) {
-    const excuse = excuseOf(plan, spell, request);
+    const excuse = excuseOf(request);
     const hasFailed = request.failure !== undefined;
     const isLate = request.tookMs > lateAfterMs(calm);
     if (excuse === undefined) judged.push(request);
-    else if (hasFailed || isLate) tally.excused('latency', excuse);
+    else if (isLate) tally.excused('latency', excuse);
     if (hasFailed || (isLate && excuse === undefined)) tally.note(LATE_OR_FAILED);
   }
   tally.judged('latency', judged.length);
@@ -65,7 +63,7 @@ function checkSpell(
   if (found !== undefined) simulation.violated('latency', describe(spell, ...found));
 }
 
-/** In the tally: late requests without an excuse, and failed ones even with one. */
+/** In the tally: failed requests, and late ones without an excuse. */
 export const LATE_OR_FAILED = 'checker latency: late or failed';
 const TOTAL_SHARE_MAX = 0.001;
 /** Late requests come in bursts, so a few seeds may exceed the share. */
@@ -79,48 +77,9 @@ export function latencyOverAllSeeds(tally: Tally): readonly string[] {
   return [`latency: over all seeds, ${count} of ${judged} requests were late or failed, and ${allowed} may`];
 }
 
-/** Why the request may be late. Only a lost reply excuses a failure. */
-function excuseOf({ faults, spells = [] }: Plan, spell: BadSpell, request: TimedRequest): Excuse | undefined {
-  const { kind, failure, isForwarded } = request;
-  if (failure !== undefined)
-    return spells.some((one) => losesReply(one, request)) ? 'the reply was lost with the bad node' : undefined;
-  if (kind.startsWith('CRDT ') && isForwarded) return 'a forwarded increment is hedged late';
-  const waits = mayWait(kind, spell) || faults.some((fault) => holdsBackReply(fault, request));
-  return waits ? 'only the bad node had the reply' : undefined;
-}
-
-/**
- * These updates return the old value, which no receipt holds. If the others have accepted one, only its proposer has the
- * reply, and sends it after its own flush: see "What still waits" in docs/slow-nodes.md.
- */
-const mayWait = (kind: string, spell: BadSpell): boolean =>
-  kind === 'linearizable Redis update' && spell.ailment === 'slow disk';
-
-/**
- * The same goes for a proposer that stops just after it has proposed such an update. The update must have begun shortly
- * before the stop, and must succeed soon after its end, with the vote of that node.
- */
-export function holdsBackReply(fault: Fault, { kind, atMs, tookMs, failure, voters }: TimedRequest): boolean {
-  if (kind !== 'linearizable Redis update' || failure !== undefined) return false;
-  if (fault.kind !== 'pause' && fault.kind !== 'stutter') return false;
-  if (!voters?.includes(idOf(fault.node))) return false;
-  const { stoppedMs, runningMs } = fault.kind === 'stutter' ? fault : { stoppedMs: fault.forMs, runningMs: 0 };
-  const periodMs = stoppedMs + runningMs;
-  const nextStopMs = fault.atMs + periodMs * Math.max(0, Math.ceil((atMs - fault.atMs) / periodMs));
-  if (nextStopMs >= fault.atMs + fault.forMs || nextStopMs > atMs + Math.min(tookMs, P99_MARGIN_MS)) return false;
-  return atMs + tookMs <= nextStopMs + stoppedMs + P99_MARGIN_MS;
-}
-
-/**
- * The reply is lost if the proposer dies just after it has proposed, if its messages have just begun to be lost, or if
- * its disk has just become slower than the timeout. The update may have been in flight when that began.
- */
-export function losesReply({ ailment, atMs: fromMs }: BadSpell, { atMs, failure }: TimedRequest): boolean {
-  // A node that rarely calls the proposer avoids it only once it suspects it.
-  const isEarly = atMs >= fromMs - P99_MARGIN_MS && atMs < fromMs + SUSPECT_AFTER_MS;
-  const silences = ['kill', 'return', 'loss of what it sends', 'slow disk'].includes(ailment);
-  return silences && isEarly && failure?.includes('its reply was lost') === true;
-}
+/** Why the request may be late. Nothing excuses a failure. */
+const excuseOf = ({ kind, failure, isForwarded }: TimedRequest): Excuse | undefined =>
+  failure === undefined && kind.startsWith('CRDT ') && isForwarded ? 'a forwarded increment is hedged late' : undefined;
 
 type Finding = readonly [request: TimedRequest, why: string];
 
