@@ -126,10 +126,10 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'Raft is shown the messages of another history',
     rule: 'forks-are-noticed',
-    file: 'replication/membership/raft-group/metadata-group.js',
-    find: 'if (this.forks.check(from, message, packet))',
-    replace: 'if (false)',
-    test: 'test/integration/recovery/copied-folders.test.ts',
+    file: 'replication/membership/raft-group/forks.js',
+    find: '!this.contradicts(position)',
+    replace: 'true',
+    test: 'src/replication/membership/raft-group/forks.test.ts',
   },
   {
     name: 'a compacted entry shows no fork',

@@ -84,4 +84,4 @@ export const isFromLeader = ({ kind }: RaftMessage): boolean =>
   kind === 'heartbeat' || kind === 'append' || kind === 'snapshot';
 
 const forkAdvice = (node: NodeId): string =>
-  `Start all members: a side without a leader then rejoins the other by itself. If neither this node nor ${node} gets a leader, or both have one, stop all nodes, and run \`quorate recover --data FOLDER\` on a folder that was not put back`;
+  `Start all members: a side without a leader then rejoins the other by itself. If neither this node nor ${node} gets a leader, or both have one, stop all nodes, and run \`quorate recover --data FOLDER\` on the folder with the latest Raft log`;
