@@ -240,11 +240,16 @@ export interface QuorumReport {
   readonly required: number;
   readonly owners: number;
   readonly fallbacks: number;
+  /** Of a write: how many fallbacks the read before it has counted. Absent if none. */
+  readonly readFallbacks?: number;
   readonly hedged: number;
   readonly epoch: Epoch;
   /** The response time of each replica that responded in time, in ms. */
   readonly timings: readonly { readonly node: NodeId; readonly ms: number }[];
 }
+
+export const withReadFallbacks = (quorum: QuorumReport, readFallbacks: number): QuorumReport =>
+  readFallbacks === 0 ? quorum : { ...quorum, readFallbacks };
 
 /** Called exactly once, when a request has ended at its coordinator. */
 export interface OutcomeListener<Outcome> {

@@ -63,6 +63,12 @@ describe.each([2, 1])('with one owner left, a write with w=%i waits for its summ
   });
 });
 
+it('a put reports the fallbacks that its read has counted', async () => {
+  expect((await write(owner, put('k', 'first'))).quorum.readFallbacks).toBeUndefined();
+  await crash(owners.slice(1));
+  expect((await write(owner, put('k', 'second'))).quorum.readFallbacks).toBeGreaterThan(0);
+});
+
 describe('with no owner left', () => {
   it.each([
     ['delete', put('k', 'old'), remove('k')],

@@ -6,7 +6,7 @@
 import { dotSetOf } from '../../../core/causality/dot-set.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../../../core/causality/timestamp.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
-import type { SiblingView, WriteRequest, WriteResult } from '../api.ts';
+import { type GetResult, type WriteRequest, type WriteResult, withReadFallbacks } from '../api.ts';
 import { readEventual } from '../read/eventual-reads.ts';
 import { checkedTask, type EventualDeps, runWrite } from './eventual-writes.ts';
 import { withFields } from './read-before-write.ts';
@@ -26,12 +26,12 @@ export async function touchEventual(deps: EventualDeps, request: WriteRequest): 
   const endMs = deps.clock.monotonicMs() + request.timeoutMs;
   const leftMs = (): number => Math.floor(endMs - deps.clock.monotonicMs());
   for (let attempt = 1; ; attempt++) {
-    const values = await valuesToTouch(deps, { ...request, timeoutMs: leftMs() });
+    const read = await readValues(deps, { ...request, timeoutMs: leftMs() });
     await deps.touchedBuckets.ensureMarked(request.bucket, Math.max(1, leftMs()));
     if (leftMs() < 1)
       throw new StoreError('deadline-exceeded', 'the read used up the timeout; nothing was stored', NOT_APPLIED);
     try {
-      return await touchAll(deps, { ...request, timeoutMs: leftMs() }, values);
+      return await touchAll(deps, { ...request, timeoutMs: leftMs() }, read);
     } catch (error) {
       if (attempt === ATTEMPTS_MAX || leftMs() < 1 || !mayHaveLostValue(error)) throw error;
     }
@@ -45,7 +45,9 @@ const mayHaveLostValue = (error: unknown): boolean =>
   error.details.outcome === 'not_applied' &&
   (error.code === 'not-found' || error.code === 'quorum-impossible');
 
-async function valuesToTouch(deps: EventualDeps, request: WriteRequest): Promise<readonly SiblingView[]> {
+type ReadValues = Pick<GetResult, 'siblings' | 'quorum'>;
+
+async function readValues(deps: EventualDeps, request: WriteRequest): Promise<ReadValues> {
   const { bucket, key, timeoutMs, r, sloppy, traceparent } = request;
   const read = readEventual(deps, { bucket, key, timeoutMs, r, sloppy, traceparent });
   const { siblings, quorum } = await read.catch((error: unknown) => {
@@ -55,7 +57,7 @@ async function valuesToTouch(deps: EventualDeps, request: WriteRequest): Promise
   const details = { outcome: 'not_applied', retryable: false, epoch: quorum.epoch } as const;
   if (siblings.length === 0) throw new StoreError('not-found', 'the key does not exist', details);
   const type = siblings.find(({ merged }) => merged !== undefined)?.merged?.type;
-  if (type === undefined) return siblings;
+  if (type === undefined) return { siblings, quorum };
   throw new StoreError('wrong-type', `the key holds a ${type}: send the ttl with one of its operations`, details);
 }
 
@@ -63,7 +65,7 @@ async function valuesToTouch(deps: EventualDeps, request: WriteRequest): Promise
 async function touchAll(
   deps: EventualDeps,
   request: WriteRequest,
-  values: readonly SiblingView[],
+  { siblings: values, quorum: read }: ReadValues,
 ): Promise<WriteResult> {
   const task = checkedTask(deps, request, 0);
   const latest = Math.max(...values.map(({ touchedAt = NO_TIMESTAMP }) => touchedAt)) as Timestamp;
@@ -72,5 +74,5 @@ async function touchAll(
     timestamp: deps.summaries.timestampAfter(task.write.key, latest),
   });
   const { durable, quorum } = await runWrite(deps, request, { ...task, write });
-  return { context: '', durable, quorum };
+  return { context: '', durable, quorum: withReadFallbacks(quorum, read.fallbacks) };
 }

@@ -15,7 +15,7 @@ import type { MembershipView } from '../../membership/membership-view.ts';
 import { PROOF_DELAY_MS } from '../../replica/expiry/lww-proof.ts';
 import type { AttemptKind, WriteToStore } from '../../replica/writes/client-write.ts';
 import type { NewVersions } from '../../replica/writes/new-versions.ts';
-import type { WriteRequest, WriteResult } from '../api.ts';
+import { type WriteRequest, type WriteResult, withReadFallbacks } from '../api.ts';
 import { localZone, ttlMsOf } from '../coordinator-deps.ts';
 import { type DrivenRequest, drive, type Exchange } from '../driver/driver.ts';
 import type { WriteExplanation } from '../explanation.ts';
@@ -132,7 +132,7 @@ class DrivenWrite implements DrivenRequest<WriteMessage, WriteReply, AppliedWrit
     const { deps, machine } = this;
     deps.counts.unchecked += Number(machine.hasMissedMajority);
     deps.counts.hedged += machine.hedges;
-    this.resolve(resultOf(deps, this.task.view, machine.write, applied, explanation));
+    this.resolve(resultOf(deps, this.task.view, machine, applied, explanation));
   }
 
   failed(error: unknown, startedMs: number): void {
@@ -237,11 +237,12 @@ function openToken(deps: EventualDeps, view: MembershipView, key: ObjectKey, tok
 function resultOf(
   deps: EventualDeps,
   view: MembershipView,
-  write: WriteToStore,
+  { write, readFallbacks }: WriteMachine,
   applied: AppliedWrite,
   explanation: WriteExplanation | undefined,
 ): WriteResult {
-  const { durable, quorum, container, sums } = applied;
+  const { durable, container, sums } = applied;
+  const quorum = withReadFallbacks(applied.quorum, readFallbacks);
   const facts = { receipts: receiptsAfter(deps, write, applied), sums };
   const context = sealContext(write.key, applied.context, deps.hlc.last, [applied], deps.tokenMac(view), facts);
   if (explanation !== undefined) return { context, durable, quorum, explanation };

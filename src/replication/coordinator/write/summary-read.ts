@@ -161,6 +161,10 @@ export class SummaryRead {
     return this.find(node)?.state === 'complete';
   }
 
+  get fallbackReplies(): number {
+    return this.responders().filter((contact) => !isOwner(contact)).length;
+  }
+
   /** How many other nodes have replied. */
   remoteReplies(self: NodeId): number {
     return this.queried.filter(({ contact, state }) => contact.node.id !== self && state !== 'pending').length;

@@ -100,6 +100,8 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   private hasChosenMinority = false;
   /** For metrics only: the write wanted the summaries of a majority, and went on without. */
   hasMissedMajority = false;
+  /** How many fallbacks have stood in for owners in the read. */
+  readFallbacks = 0;
   hedges = 0;
 
   constructor(
@@ -261,7 +263,8 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
    * The write gets a new timestamp, because the replies may have aged while it waited in vain for a majority. A first
    * attempt ranks by its arrival, so that it loses to a retry that has overtaken it, and to what has replaced that.
    */
-  private onMinority({ summary, wantsMinority }: SummaryRead): WriteEffects {
+  private onMinority({ summary, wantsMinority, fallbackReplies }: SummaryRead): WriteEffects {
+    this.readFallbacks = Math.max(this.readFallbacks, fallbackReplies);
     const timestamp = this.queries.summaries.timestampAfter(this.write.key, summary.timestamp);
     this.adopt({ ...summary, timestamp }, undefined);
     const { policy, write, arrivedAt } = this.task;

@@ -95,8 +95,8 @@ function preferredForm(accept: string | undefined): Representation | undefined {
   return type === MULTIPART_TYPE ? 'multipart' : 'json';
 }
 
-function reportedQuorum({ owners, fallbacks, required }: QuorumReport): string {
-  return `${owners + fallbacks}/${required}; owners=${owners}; fallbacks=${fallbacks}`;
+function reportedQuorum({ owners, fallbacks, readFallbacks = 0, required }: QuorumReport): string {
+  return `${owners + fallbacks}/${required}; owners=${owners}; fallbacks=${Math.max(fallbacks, readFallbacks)}`;
 }
 
 function addQuorumHeaders(headers: FlatHeaders, context: string, report: string, quorum: QuorumReport): void {

@@ -1,11 +1,22 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { startHttp, type TestServer } from '../../../../test/support/http-server.ts';
+import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
 
 let http: TestServer;
 beforeAll(async () => {
   http = await startHttp();
 });
 afterAll(() => http.server.close());
+
+test('`Quorate-Quorum` shows the fallbacks of the read before a write that only owners have acknowledged', async () => {
+  const api = new MemoryNodeApi();
+  const write = api.keys.write.bind(api.keys);
+  api.keys.write = (request) => write(request).then((one) => ({ ...one, quorum: { ...one.quorum, readFallbacks: 1 } }));
+  const sloppy = await startHttp(api);
+  onTestFinished(() => sloppy.server.close());
+  const { headers } = await sloppy.request('PUT', '/v1/kv/b/k', [], 'v');
+  expect(headers['quorate-quorum']).toBe('w=1/1; owners=1; fallbacks=1; durable=os');
+});
 
 describe('PATCH', () => {
   const PATH = '/v1/kv/b/session?expires=2131-05-01T12:00:00Z';
