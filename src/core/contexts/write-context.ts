@@ -34,7 +34,7 @@ import {
 } from '../causality/dot-set.ts';
 import { lowerBound } from '../causality/sibling-list.ts';
 import { outlivesValue } from '../crdt/entries.ts';
-import { RECEIPTS_KEPT } from '../idempotency/receipts.ts';
+import { RECEIPTS_KEPT } from '../idempotency/receipt-quotas.ts';
 import { bisect } from '../lists.ts';
 import { GAPS_MAX } from './context-token.ts';
 

@@ -14,7 +14,7 @@ import { isCrdtEntry, isLinearizable, isPlain } from '../versions/encoded-versio
 import type { EncodedReceipt } from '../versions/receipt.ts';
 import { withHead } from '../versions/version.ts';
 import { receiptTombstone } from './receipt-tombstone.ts';
-import { hasReceipt, isInherited, receiptsLifeMs, receiptsStillDue } from './receipts.ts';
+import { lostReceipts, receiptsLifeMs, receiptsStillDue } from './receipts.ts';
 
 const NONE: readonly Uint8Array[] = [];
 
@@ -26,11 +26,11 @@ const NONE: readonly Uint8Array[] = [];
 export function tombstonesOfOrphans(gone: Siblings, kept: Siblings, nowMs: number): readonly Uint8Array[] {
   if (gone.every(({ version }) => isPlain(version)) || !gone.every(isValue) || !kept.every(isValue)) return NONE;
   const [replaced, heirs] = [gone.map(withHead), kept.map(withHead)];
-  const isOrphan = (receipt: EncodedReceipt): boolean => !isInherited(receipt, heirs) && endMsOf(receipt) > nowMs;
-  if (!replaced.some(({ receipts }) => receipts.some(isOrphan))) return NONE;
-  const due = { receipts: receiptsStillDue([...replaced, ...heirs]) };
-  return replaced.flatMap((one) => {
-    const receipts = one.receipts.filter((receipt) => isOrphan(receipt) && hasReceipt(due, receipt));
+  const orphans = replaced.map(({ receipts }) => lostReceipts(receipts, heirs).filter((one) => endMsOf(one) > nowMs));
+  if (orphans.every(({ length }) => length === 0)) return NONE;
+  const due = receiptsStillDue([...replaced, ...heirs]);
+  return replaced.flatMap((one, at) => {
+    const receipts = orphans[at]?.filter((receipt) => due.has(receipt)) ?? [];
     if (receipts.length === 0) return [];
     const expiresMs = Math.max(...receipts.map(endMsOf));
     return receiptTombstone({ replaced: one, survivors: heirs, rank: one.rank, receipts, expiresMs });

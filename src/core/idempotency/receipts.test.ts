@@ -1,57 +1,96 @@
-import { expect, it } from 'vitest';
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
 import { dotOf } from '../causality/dot.ts';
-import type { Timestamp } from '../causality/timestamp.ts';
+import { timestampAt } from '../causality/timestamp.ts';
 import { EncodedReceipt, GENERATED_PREFIX } from '../versions/receipt.ts';
-import { isInherited, keptUntilSpent, latestReceipts } from './receipts.ts';
+import { keptUntilSpent, latestReceipts, lostReceipts, withoutReceiptsOf } from './receipts.ts';
 
-const SORTS = ['client', 'retry', 'forwarded', 'hedge'] as const;
+/** Only release 0.13.0 makes the last two, and `counted` is the mark of a retry until all members are upgraded. */
+const SORTS = ['client', 'timed', 'counted', 'forwarded', 'hedge'] as const;
 type Sort = (typeof SORTS)[number];
 
-function receipt(sort: Sort, time: number): EncodedReceipt {
+const TEN_MINUTES_MS = 600_000;
+
+function receipt(sort: Sort, ms: number): EncodedReceipt {
   const isGenerated = sort === 'forwarded' || sort === 'hedge';
   return EncodedReceipt.of({
-    idempotencyKey: isGenerated ? `${GENERATED_PREFIX}2 ${time}` : `${time}`,
-    isRetry: sort === 'retry' || sort === 'hedge',
-    ...{ tag: 0, dot: dotOf(1, 1, time), timestamp: time as Timestamp },
+    idempotencyKey: isGenerated ? `${GENERATED_PREFIX}2 ${ms}` : `${ms}`,
+    isRetry: sort !== 'client' && sort !== 'forwarded',
+    isTimed: sort === 'timed',
+    ...{ tag: 0, dot: dotOf(1, 1, ms), timestamp: timestampAt(ms) },
   });
 }
 
-/** The latest first, and all later than the time 1. */
-const later = (sort: Sort, count: number) => Array.from({ length: count }, (_, i) => receipt(sort, count + 1 - i));
+/** The latest first, and all later than `afterMs`. */
+const later = (sort: Sort, count: number, afterMs = 1) =>
+  Array.from({ length: count }, (_, i) => receipt(sort, afterMs + count - i));
+
+/** Whether a writer evicts `old`, and whether an owner that merges its write takes `old` for evicted. */
+function verdicts(old: EncodedReceipt, receipts: readonly EncodedReceipt[]): readonly boolean[] {
+  const heir = { sibling: { dot: dotOf(2, 1, 1) }, timestamp: timestampAt(1), receipts };
+  return [!latestReceipts([receipts, [old]]).includes(old), lostReceipts([old], [heir]).length === 0];
+}
 
 const EVICTED_AFTER: Record<Sort, Partial<Record<Sort, number>>> = {
-  client: { client: 8, retry: 8 },
-  retry: { retry: 64 },
+  client: { client: 8, timed: 8, counted: 8 },
+  timed: { timed: 1000 },
+  counted: { counted: 64 },
   forwarded: { forwarded: 8, hedge: 8 },
   hedge: { hedge: 64 },
 };
 
 it.each(SORTS.flatMap((sort) => SORTS.map((other) => [sort, other] as const)))(
-  'a writer and an owner agree on when the receipt of a %s write is evicted by %s writes',
+  'a writer and an owner agree on when the old receipt of a %s write is evicted by %s writes',
   (sort, other) => {
-    const old = receipt(sort, 1);
-    for (const count of [7, 8, 63, 64, 100]) {
+    for (const count of [7, 8, 63, 64, 999, 1000]) {
       const isEvicted = count >= (EVICTED_AFTER[sort][other] ?? Infinity);
-      const receipts = later(other, count);
-      const heir = { sibling: { dot: dotOf(2, 1, 1) }, timestamp: 1000 as Timestamp, receipts };
-      expect(latestReceipts([receipts, [old]]).includes(old), `kept after ${count}`).toBe(!isEvicted);
-      expect(isInherited(old, [heir]), `evicted after ${count}`).toBe(isEvicted);
+      const receipts = later(other, count, TEN_MINUTES_MS);
+      expect(verdicts(receipt(sort, 1), receipts), `after ${count}`).toEqual([isEvicted, isEvicted]);
     }
   },
 );
 
+describe('beyond the limit, as when two owners have accepted retries concurrently', () => {
+  it.each([
+    [TEN_MINUTES_MS - 1, false],
+    [TEN_MINUTES_MS, true],
+  ])('a timed mark that is %i ms older than the latest is evicted: %s', (ageMs, isEvicted) => {
+    const receipts = later('timed', 2000, 1 + ageMs - 2000);
+    expect(verdicts(receipt('timed', 1), receipts)).toEqual([isEvicted, isEvicted]);
+  });
+
+  it('the order in which siblings are joined does not matter', () => {
+    const [a = [], b = [], c = []] = [1, 300_000, 600_300].map((afterMs) => later('timed', 700, afterMs));
+    const all = latestReceipts([a, b, c]);
+    expect(all).toHaveLength(1400);
+    expect(latestReceipts([latestReceipts([a, b]), c])).toEqual(all);
+    expect(latestReceipts([b, latestReceipts([c, a])])).toEqual(all);
+  });
+});
+
+it('finds the receipts that no holder has, in lists of any length and order', () => {
+  const anyList = fc.shuffledSubarray(later('timed', 60));
+  fc.assert(
+    fc.property(anyList, fc.array(anyList, { maxLength: 2 }), (wanted, lists) => {
+      const holders = lists.map((receipts) => ({ receipts }));
+      expect(withoutReceiptsOf(holders, wanted)).toEqual(wanted.filter((one) => !lists.flat().includes(one)));
+    }),
+  );
+});
+
 it('all receipts can be spent, except the latest eight with the name of a client', () => {
-  const [generated, retries] = [later('forwarded', 3), later('retry', 12)];
+  const [generated, retries] = [later('forwarded', 3), later('timed', 12)];
   expect(keptUntilSpent([...generated, ...retries])).toEqual([...generated, ...retries.slice(8)]);
 });
 
 it.each([
-  ['retry', 'client', 'hedge'],
-  ['hedge', 'forwarded', 'retry'],
+  ['timed', 'client', 'counted'],
+  ['counted', 'client', 'hedge'],
+  ['hedge', 'forwarded', 'timed'],
 ] as const)(
-  'a %s that only its mark keeps among %s writes outlasts any number of %s writes',
+  'a %s mark alone keeps its receipt among %s writes, and any number of %s writes',
   (sort, unmarked, other) => {
     const old = receipt(sort, 1);
-    expect(latestReceipts([later(other, 100), later(unmarked, 8), [old]])).toContain(old);
+    expect(latestReceipts([later(other, 1100, 10), later(unmarked, 8), [old]])).toContain(old);
   },
 );

@@ -5,51 +5,46 @@
  * Each sibling has its own receipt, and of the writes that it has replaced, directly or through others, the latest
  * {@link RECEIPTS_KEPT}. So a key remembers the writes whose value is still there, and the latest 8 others.
  *
- * A node that forwards a put may send it to several owners, so it names a put that has no `Idempotency-Key`
- * (`./forwarded-name.ts`). These receipts are counted apart: they never push out a client's.
+ * An earlier attempt of a write may be stored at an owner that is paused or cut off, and arrive after any number of later
+ * writes. So the receipt of a retry has a *mark*, which keeps it for {@link RECEIPTS_MS} however many others follow it
+ * (rule retries-stay-remembered). `./receipt-quotas.ts` has the limits.
  *
- * An earlier copy of a write may be stored at an owner that is paused or cut off, and arrive after any number of later
- * writes. So the receipt of a retry has a *mark*, and the latest {@link MARKED_KEPT} with a mark stay too, however many
- * others follow them (rule retries-stay-remembered). A forwarding node's hedge or failover is a retry as well, and its
- * marks are counted apart too, unless the put has a client's name: see {@link hasFewRetries}.
+ * Why does a write inherit these receipts even after that time? The owner with the earlier attempt may bring it any time
+ * later. Without the receipt, it would be a sibling, or outlive a delete. So while the quota has room, a write omits only
+ * those that are proven to be *spent*: see `replication/repair/anti-entropy/spent-receipts.ts`.
  *
- * Why does a write inherit these receipts even after their timeout? An owner that has stored a copy in time, and was then paused,
- * brings it any time later. Without the receipt, that copy would be a sibling, or outlive a delete. So a write omits
- * only those that are proven to be *spent*: see `replication/repair/anti-entropy/spent-receipts.ts`.
- *
- * Laws, for each of the four sorts and its quota `q`, with `r(H)` the latest `q` receipts of the writes `H`, one for each name:
+ * Laws, with `r(H)` the receipts of the writes `H` that the quotas admit, one for each name:
  * 1. `r(A ∪ B) = r(r(A) ∪ r(B))`. So it does not matter in which order siblings are joined, or at which owner.
- * 2. If the sibling `b` replaces `a`, `b` has every receipt of `a` that is not spent, or `q` that are later.
+ * 2. If the sibling `b` replaces `a`, `b` has every receipt of `a` that is not spent, or later ones that evict it.
  *
  * Which receipt is later? Neither dots nor positions in a list can tell: two siblings may both have begun with the same
  * 7 writes, and the one that is joined last would push the other out. So receipts have the timestamps of their writes.
- * Those of versions that a release before 0.4.0 has written have none ({@link NO_TIMESTAMP}). They count as earlier
+ * Those of versions that a release before 0.4.0 has written have none (`NO_TIMESTAMP`). They count as earlier
  * than all others, in the order in which their siblings list them.
  */
 
-import { compareDots, sameDot } from '../causality/dot.ts';
+import { sameDot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
-import { NO_TIMESTAMP } from '../causality/timestamp.ts';
 import { TIMEOUT_MS_MAX } from '../timeout.ts';
 import { isPlain } from '../versions/encoded-version.ts';
 import { withTimestamp } from '../versions/legacy-receipts.ts';
 import { type EncodedReceipt, NO_RECEIPTS } from '../versions/receipt.ts';
 import { type HeadWithReceipts, headWithReceipts, ownReceipt, withHead } from '../versions/version.ts';
 import { timeoutMsOfForwarded } from './forwarded-name.ts';
-
-/** How many replaced writes with an `Idempotency-Key` are recognised, beside those whose value is still there. */
-export const RECEIPTS_KEPT = 8;
-
-/** The same for retries. One pause makes every concurrent caller of a key retry, so eight are soon reached. */
-export const MARKED_KEPT = 64;
-
-/** How long receipts outlive a deleted or expired value: clients may still retry the writes. */
-export const RECEIPTS_MS = 600_000;
+import { ReceiptNames } from './receipt-names.ts';
+import {
+  compareReceipts,
+  isRecentRetry,
+  RECEIPTS_KEPT,
+  RECEIPTS_MS,
+  RETRIES_MAX,
+  ReceiptQuotas,
+} from './receipt-quotas.ts';
 
 /** How long a tombstone must keep these receipts. */
 export function receiptsLifeMs(receipts: readonly EncodedReceipt[]): number {
   const lifeMs = (one: EncodedReceipt) => (one.isGenerated ? timeoutMsOfForwarded(one.idempotencyKey) : RECEIPTS_MS);
-  return Math.max(0, ...receipts.map(lifeMs));
+  return receipts.reduce((ms, one) => Math.max(ms, lifeMs(one)), 0);
 }
 
 /** For how long copies of these writes may be in flight. A client's name does not tell the timeout. */
@@ -64,42 +59,41 @@ export interface ReceiptHolder extends Pick<HeadWithReceipts, 'timestamp' | 'rec
 export function receiptsOf(siblings: readonly Sibling[], seen = NO_RECEIPTS): readonly EncodedReceipt[] {
   if (seen.length === 0 && siblings.every(({ version }) => isPlain(version))) return NO_RECEIPTS;
   const heads = siblings.map(withHead);
-  const missing = seen.filter((one) => !heads.some((head) => hasReceipt(head, one)));
+  const missing = withoutReceiptsOf(heads, seen);
   const [first] = heads;
-  if (first !== undefined && heads.length === 1 && missing.length === 0)
-    return timestamped(first).filter(quotaOfEachSort(RECEIPTS_KEPT, MARKED_KEPT));
-  return latestReceipts([...heads.map(timestamped), missing]);
+  if (first === undefined || heads.length > 1 || missing.length > 0)
+    return latestReceipts([...heads.map(timestamped), missing]);
+  const quotas = new ReceiptQuotas();
+  return timestamped(first).filter((receipt) => quotas.admit(receipt));
 }
 
-/** The latest receipts of each sort, one for each name. Each list has its latest one first. */
+/** The receipts that the quotas admit, one for each name. Each list has its latest one first. */
 export function latestReceipts(
   lists: readonly (readonly EncodedReceipt[])[],
-  quota = RECEIPTS_KEPT,
-  markedQuota = MARKED_KEPT,
+  quotas = new ReceiptQuotas(),
 ): readonly EncodedReceipt[] {
   const placed = lists.flatMap((list) => list.map((receipt, place) => ({ receipt, place, time: receipt.timestamp })));
   placed.sort((a, b) => b.time - a.time || compareReceipts(b.receipt, a.receipt) || a.place - b.place);
   const receipts: EncodedReceipt[] = [];
-  const admit = quotaOfEachSort(quota, markedQuota);
-  for (const { receipt } of placed) if (!hasReceipt({ receipts }, receipt) && admit(receipt)) receipts.push(receipt);
+  const names = new ReceiptNames();
+  for (const { receipt } of placed) {
+    if (names.has(receipt) || !quotas.admit(receipt)) continue;
+    receipts.push(receipt);
+    names.add(receipt);
+  }
   return receipts;
 }
 
 /** The receipts that a key must not lose: those of its latest write, and the quota of each sort before. */
-export const receiptsStillDue = (holders: readonly ReceiptHolder[]): readonly EncodedReceipt[] =>
-  latestReceipts(holders.map(timestamped), RECEIPTS_KEPT + 1, MARKED_KEPT + 1);
+export const receiptsStillDue = (holders: readonly ReceiptHolder[]): ReceiptNames =>
+  new ReceiptNames(latestReceipts(holders.map(timestamped), new ReceiptQuotas(1)));
 
-/** Returns a test that admits the first receipts of each sort. A marked receipt also counts among all of its origin. */
-function quotaOfEachSort(quota: number, markedQuota: number): (receipt: EncodedReceipt) => boolean {
-  let clients = 0;
-  let retries = 0;
-  let forwarded = 0;
-  let hedges = 0;
-  return ({ isGenerated, isRetry }) => {
-    const isAmongMarked = isRetry && (isGenerated ? hedges++ : retries++) < markedQuota;
-    return (isGenerated ? forwarded++ : clients++) < quota || isAmongMarked;
-  };
-}
+/** Whether the key may remember one more retry. `seen` are the receipts that the retry brings along. */
+export const hasRoomForRetry = (
+  siblings: readonly Sibling[],
+  seen: readonly EncodedReceipt[],
+  nowMs: number,
+): boolean => receiptsOf(siblings, seen).filter((one) => isRecentRetry(one, nowMs)).length < RETRIES_MAX;
 
 /** Those of a write's inherited receipts that go once they are spent: all but the latest with a client's name. */
 export function keptUntilSpent(inherited: readonly EncodedReceipt[]): readonly EncodedReceipt[] {
@@ -109,11 +103,45 @@ export function keptUntilSpent(inherited: readonly EncodedReceipt[]): readonly E
 
 /** Whether later siblings have the receipts of one that goes (law 2). Otherwise they must stay without it. */
 export function areReceiptsInherited(gone: ReceiptHolder, later: readonly ReceiptHolder[]): boolean {
-  return timestamped(gone).every((receipt) => isInherited(receipt, later));
+  return lostReceipts(timestamped(gone), later).length === 0;
 }
 
-export const isInherited = (receipt: EncodedReceipt, later: readonly ReceiptHolder[]): boolean =>
-  later.some((one) => hasReceipt(one, receipt) || isEvicted(receipt, one));
+/** The receipts that the later siblings neither have nor evict. */
+export function lostReceipts(
+  receipts: readonly EncodedReceipt[],
+  later: readonly ReceiptHolder[],
+): readonly EncodedReceipt[] {
+  const missing = withoutReceiptsOf(later, receipts);
+  if (missing.length === 0) return missing;
+  const quotas = later.map(quotasUsedBy);
+  return missing.filter((receipt) => !quotas.some((one) => one.evicts(receipt)));
+}
+
+/** Those of `receipts` whose writes no holder remembers. */
+export function withoutReceiptsOf(
+  holders: readonly Pick<ReceiptHolder, 'receipts'>[],
+  receipts: readonly EncodedReceipt[],
+): readonly EncodedReceipt[] {
+  return holders.reduce((rest, holder) => missingFrom(holder.receipts, rest), receipts);
+}
+
+/** Mostly, `held` has inherited `receipts` in their order, after its own one. Only the rest is looked up by name. */
+function missingFrom(held: readonly EncodedReceipt[], receipts: readonly EncodedReceipt[]): readonly EncodedReceipt[] {
+  const [first] = receipts;
+  if (first === undefined) return receipts;
+  let next = Math.max(
+    0,
+    held.findIndex((one) => one.isSameWrite(first)),
+  );
+  const rest = receipts.filter((receipt) => {
+    const isNext = held[next]?.isSameWrite(receipt) === true;
+    if (isNext) next++;
+    return !isNext;
+  });
+  if (rest.length <= RECEIPTS_KEPT) return rest.filter((receipt) => !hasReceipt({ receipts: held }, receipt));
+  const names = new ReceiptNames(held);
+  return rest.filter((receipt) => !names.has(receipt));
+}
 
 export function hasReceipt({ receipts }: Pick<ReceiptHolder, 'receipts'>, receipt: EncodedReceipt): boolean {
   for (const one of receipts) if (one.isSameWrite(receipt)) return true;
@@ -126,14 +154,12 @@ export function receiptWith(siblings: readonly Sibling[], idempotencyKey: string
   return undefined;
 }
 
-/** Whether the sibling has replaced a full quota of later writes of the receipt's sort. Only marks evict a mark. */
-function isEvicted(receipt: EncodedReceipt, one: ReceiptHolder): boolean {
-  const { isGenerated, isRetry } = receipt;
+/** Counts the receipts that the sibling has inherited. */
+function quotasUsedBy(one: ReceiptHolder): ReceiptQuotas {
   const own = ownReceipt(one, one.sibling.dot);
-  const isOfSort = (other: EncodedReceipt): boolean => other.isGenerated === isGenerated && (!isRetry || other.isRetry);
-  const quota = isRetry ? MARKED_KEPT : RECEIPTS_KEPT;
-  const last = one.receipts.filter((other) => other !== own && isOfSort(other))[quota - 1];
-  return last !== undefined && compareReceipts(last, receipt) >= 0;
+  const quotas = new ReceiptQuotas();
+  for (const receipt of one.receipts) if (receipt !== own) quotas.admit(receipt);
+  return quotas;
 }
 
 /** Legacy: fills in the timestamp of the version's own receipt. It can go with ../versions/legacy-receipts.ts. */
@@ -141,6 +167,3 @@ function timestamped({ sibling, timestamp, receipts }: ReceiptHolder): readonly 
   const isOwn = (one: EncodedReceipt): boolean => !one.hasTimestamp && sameDot(one.dot, sibling.dot);
   return receipts.some(isOwn) ? receipts.map((one) => (isOwn(one) ? withTimestamp(one, timestamp) : one)) : receipts;
 }
-
-const compareReceipts = (a: EncodedReceipt, b: EncodedReceipt): number =>
-  a.timestamp - b.timestamp || (a.timestamp === NO_TIMESTAMP ? 0 : compareDots(a.dot, b.dot));

@@ -20,7 +20,7 @@ import type { Siblings } from '../causality/sibling-list.ts';
 import { NO_SIBLINGS } from '../causality/sibling-list.ts';
 import { type Timestamp, timestampMs } from '../causality/timestamp.ts';
 import { receiptTombstone } from '../idempotency/receipt-tombstone.ts';
-import { hasReceipt, receiptsLifeMs, receiptsStillDue } from '../idempotency/receipts.ts';
+import { hasReceipt, receiptsLifeMs, receiptsStillDue, withoutReceiptsOf } from '../idempotency/receipts.ts';
 import { isLinearizable } from '../versions/encoded-version.ts';
 import type { EncodedReceipt } from '../versions/receipt.ts';
 import { valuesIn } from '../versions/sibling-stats.ts';
@@ -65,17 +65,15 @@ export function deleteOfLosers(values: Siblings, lwwUntil: Timestamp, nowMs: num
     return winner === undefined ? [] : { loser, winner };
   });
   if (losses.length === 0) return undefined;
-  const due = { receipts: receiptsStillDue(all) };
+  const due = receiptsStillDue(all);
   const isSpent = (one: Ranked): boolean =>
     one.isTombstone &&
     one.touch === undefined &&
     one.timestamp > lwwUntil &&
-    !one.receipts.some((receipt) => hasReceipt(due, receipt));
+    !one.receipts.some((receipt) => due.has(receipt));
   const tombstones = losses.flatMap(({ loser, winner }) => {
     const keepers = all.filter((one) => one === winner || (one.isTombstone && compareRanks(one, loser) > 0));
-    const isOrphan = (receipt: EncodedReceipt): boolean =>
-      hasReceipt(due, receipt) && !keepers.some((one) => hasReceipt(one, receipt));
-    const orphans = loser.receipts.filter(isOrphan);
+    const orphans = withoutReceiptsOf(keepers, loser.receipts).filter((receipt) => due.has(receipt));
     return orphans.length === 0 ? [] : tombstoneBetween(loser, winner, orphans, nowMs);
   });
   const gone = [...losses.map(({ loser }) => loser), ...all.filter(isSpent)];

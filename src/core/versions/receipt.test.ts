@@ -15,7 +15,8 @@ const anyReceipt = fc.record({
   timestamp: fc.oneof(fc.constant(0), fc.maxSafeNat()).map((timestamp) => timestamp as Timestamp),
 });
 const anyRetry = anyReceipt.map(({ sum: _, ...fields }) => ({ ...fields, isRetry: true }));
-const anyReceipts = fc.array(fc.oneof(anyReceipt, anyRetry), { minLength: 1 });
+const anyTimedRetry = anyRetry.map((fields) => ({ ...fields, isTimed: true }));
+const anyReceipts = fc.array(fc.oneof(anyReceipt, anyRetry, anyTimedRetry), { minLength: 1 });
 
 function encoded(receipts: readonly EncodedReceipt[]): Uint8Array {
   const out = new ByteWriter();

@@ -17,6 +17,8 @@ export interface Receipt {
   readonly sum?: number | undefined;
   /** The mark: an earlier attempt or copy may have been applied. Only in eventual buckets, since folder format 8. */
   readonly isRetry?: boolean | undefined;
+  /** The mark keeps the receipt for a time, and not only for a number of later marks. Since folder format 9. */
+  readonly isTimed?: boolean | undefined;
   readonly dot: Dot;
   /** When the coordinator accepted the write. `NO_TIMESTAMP` if no node knows that any more. */
   readonly timestamp: Timestamp;
@@ -31,14 +33,16 @@ const TAG_BYTES = 4;
  * need no flag.
  */
 const HAS_EXTRA = 0;
-/** Stands in place of the sign of a sum, and no number follows it. */
-const RETRY_MARK = 2;
+/** A mark stands in place of the sign of a sum, and no number follows it. */
+const COUNTED_MARK = 2;
+const TIMED_MARK = 3;
+const isMark = (byte: number | undefined): boolean => byte === COUNTED_MARK || byte === TIMED_MARK;
 /** {@link HAS_EXTRA}, and the sign or the mark. */
 const EXTRA_PREFIX_BYTES = 2;
 const scratch = new ByteWriter();
 
 /**
- * A receipt as a view of its bytes: name, tag, sum or mark if any, dot and timestamp. An overwrite handles about a hundred
+ * A receipt as a view of its bytes: name, tag, sum or mark if any, dot and timestamp. An overwrite may handle a thousand
  * receipts, but only compares and copies them, so each field is decoded when it is asked for.
  *
  * It keeps its whole version in memory. To hold it for longer than a request, {@link EncodedReceipt.decode} it.
@@ -51,11 +55,11 @@ export class EncodedReceipt implements Receipt {
     readonly end: number,
   ) {}
 
-  static of({ idempotencyKey, tag, sum, isRetry, dot, timestamp }: Receipt): EncodedReceipt {
+  static of({ idempotencyKey, tag, sum, isRetry, isTimed, dot, timestamp }: Receipt): EncodedReceipt {
     const tagAt = scratch.reset().string(idempotencyKey).length;
     scratch.u32(tag);
     if (sum !== undefined) scratch.u8(HAS_EXTRA).signed(sum);
-    else if (isRetry) scratch.u8(HAS_EXTRA).u8(RETRY_MARK);
+    else if (isRetry) scratch.u8(HAS_EXTRA).u8(isTimed ? TIMED_MARK : COUNTED_MARK);
     writeDot(scratch, dot);
     const bytes = scratch.varint(timestamp).copy();
     return new EncodedReceipt(bytes, 0, tagAt, bytes.length);
@@ -77,7 +81,12 @@ export class EncodedReceipt implements Receipt {
 
   get isRetry(): boolean {
     const at = this.tagAt + TAG_BYTES;
-    return this.bytes[at] === HAS_EXTRA && this.bytes[at + 1] === RETRY_MARK;
+    return this.bytes[at] === HAS_EXTRA && isMark(this.bytes[at + 1]);
+  }
+
+  get isTimed(): boolean {
+    const at = this.tagAt + TAG_BYTES;
+    return this.bytes[at] === HAS_EXTRA && this.bytes[at + 1] === TIMED_MARK;
   }
 
   get dot(): Dot {
@@ -125,7 +134,8 @@ export class EncodedReceipt implements Receipt {
   }
 
   decode(): Receipt {
-    const { idempotencyKey, tag, sum, isRetry, dot, timestamp } = this;
+    const { idempotencyKey, tag, sum, isRetry, isTimed, dot, timestamp } = this;
+    if (isTimed) return { idempotencyKey, tag, isRetry, isTimed, dot, timestamp };
     if (isRetry) return { idempotencyKey, tag, isRetry, dot, timestamp };
     return sum !== undefined ? { idempotencyKey, tag, sum, dot, timestamp } : { idempotencyKey, tag, dot, timestamp };
   }
@@ -191,7 +201,7 @@ function afterReceipt(bytes: Uint8Array, tagAt: number): number {
 function dotAt(bytes: Uint8Array, tagAt: number): number {
   const at = tagAt + TAG_BYTES;
   if (bytes[at] !== HAS_EXTRA) return at;
-  return bytes[at + 1] === RETRY_MARK ? at + EXTRA_PREFIX_BYTES : afterInteger(bytes, at + EXTRA_PREFIX_BYTES);
+  return isMark(bytes[at + 1]) ? at + EXTRA_PREFIX_BYTES : afterInteger(bytes, at + EXTRA_PREFIX_BYTES);
 }
 
 const afterInteger = (bytes: Uint8Array, start: number): number =>

@@ -37,10 +37,35 @@ describe('during a rolling upgrade of five nodes', () => {
     await attempt(`set/sets/${key}`, { remove: [`removed ${round}`] }, `remove ${round}`, ages);
   }
 
-  it('sets and counters stay exact, although each operation goes to all nodes, and again after the next upgrade', async () => {
+  const retry = (id: string, key: string, name: string) =>
+    send(cluster.httpPort(id), `/v1/kv/values/${key}?sloppy=false`, {
+      ...{ method: 'PUT', body: name },
+      headers: { 'Idempotency-Key': name, 'Idempotency-Age': '500' },
+    });
+
+  /** Each node forwards or stores a plain put and a retry. The repetition of the first retry must change nothing. */
+  async function overwrite(key: string, round: number) {
+    for (const id of cluster.ids) {
+      expect((await retry(id, key, `${round} ${id}`)).status).toBe(204);
+      const put = await send(cluster.httpPort(id), `/v1/kv/values/${key}?sloppy=false`, { method: 'PUT', body: id });
+      expect(put.status).toBe(204);
+    }
+    for (const id of cluster.ids) expect((await retry(id, key, '0 n1')).status).toBe(204);
+    expect(await valueAtEachNode(key)).toEqual(cluster.ids.map(() => 'n5'));
+  }
+
+  async function valueAtEachNode(key: string): Promise<readonly string[]> {
+    const answers = await Promise.all(
+      cluster.ids.map((id) => send(cluster.httpPort(id), `/v1/kv/values/${key}?r=all`)),
+    );
+    return answers.map(({ body }) => String(body));
+  }
+
+  it('values, sets and counters stay exact, although each operation goes to all nodes, and again after the next upgrade', async () => {
     const kept: string[] = [];
     for (const [round, id] of [...cluster.ids, undefined].entries()) {
       await Promise.all(KEYS.map((key) => operate(key, round, [0, 500, undefined])));
+      await Promise.all(KEYS.map((key) => overwrite(key, round)));
       kept.push(`kept ${round}`);
       if (id !== undefined) {
         await cluster.kill([id], 'SIGTERM');
@@ -56,5 +81,11 @@ describe('during a rolling upgrade of five nodes', () => {
         expect(await Promise.all(KEYS.map(valuesOf))).toEqual(KEYS.map(() => [11 * kept.length, kept]));
       }
     }
+  });
+
+  it('and after it, a key remembers more than 64 retries', async () => {
+    for (let i = 0; i < 70; i++) expect((await retry('n1', 'a', `later ${i}`)).status).toBe(204);
+    for (const name of ['later 0', '0 n1']) expect((await retry('n2', 'a', name)).status).toBe(204);
+    expect(await valueAtEachNode('a')).toEqual(cluster.ids.map(() => 'later 69'));
   });
 });

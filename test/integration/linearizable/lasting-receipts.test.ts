@@ -1,6 +1,6 @@
 /** Rule lasting-receipts. No retry here sends its age. */
 import { expect, it } from 'vitest';
-import { RECEIPTS_MS } from '../../../src/core/idempotency/receipts.ts';
+import { RECEIPTS_MS } from '../../../src/core/idempotency/receipt-quotas.ts';
 import { nodeId } from '../../../src/core/ids.ts';
 import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { InProcessCluster, type InProcessOptions } from '../../support/in-process-cluster.ts';

@@ -410,9 +410,9 @@ describe('the receipts of retries', () => {
     return { ...started, receipts, overwriteLater };
   }
 
-  it('are limited to 64 beside the other receipts, and are dropped once no other attempt can arrive', async () => {
+  it('all stay beside the other receipts, and are dropped once no other attempt can arrive', async () => {
     const { receipts, overwriteLater } = await afterRetries();
-    expect(receipts()).toEqual([1 + 8 + 64]);
+    expect(receipts()).toEqual([1 + 8 + 70]);
     await overwriteLater();
     expect(receipts()).toEqual([1 + 8]);
   });
@@ -421,7 +421,7 @@ describe('the receipts of retries', () => {
     const { receipts, cutOff, overwriteLater } = await afterRetries();
     cutOff();
     await overwriteLater();
-    expect(receipts()).toEqual([1 + 8 + 64]);
+    expect(receipts()).toEqual([1 + 8 + 70]);
   });
 });
 

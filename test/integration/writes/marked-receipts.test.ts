@@ -65,7 +65,7 @@ async function start() {
 type Started = Awaited<ReturnType<typeof start>>;
 
 describe.each([
-  ['48 abandoned attempts', ({ abandonAndRetry }: Started) => abandonAndRetry(48)],
+  ['80 abandoned attempts', ({ abandonAndRetry }: Started) => abandonAndRetry(80)],
   ['a forwarded first attempt', ({ forwardAndRetry }: Started) => forwardAndRetry()],
 ])('%s', (_, leaveCopies) => {
   async function afterLaterWrites(last = remove('k')) {
@@ -144,4 +144,25 @@ it('the mark of a retry goes once no copy can arrive', async () => {
     await write(outsider, put('k', 'later', { w: 'all' }));
   }
   expect(marks()).toBe(0);
+});
+
+it('a key with 1,000 recent retries refuses one more, and later forgets the oldest although an owner stays away', async () => {
+  const { cluster, other, outsider, write, keyed, cutOff, receiptsAt, read } = await start();
+  const names = () => receiptsAt(other).flatMap((all) => all.map(({ idempotencyKey }) => idempotencyKey));
+  cutOff();
+  for (const i of times(1000)) await write(other, keyed(`c${i}`, 500));
+  for (const node of [other, outsider])
+    for (const request of [keyed('more', 500), remove('k', { idempotencyKey: 'more', ageMs: 500 })]) {
+      const { code, message, details } = await errorOf(write(node, request));
+      expect([code, details.outcome]).toEqual(['overloaded', 'not_applied']);
+      expect(message).toContain('1000 retries in 10 minutes');
+    }
+  await write(other, keyed('first attempt', 0));
+  await write(other, keyed('c0', 900));
+  expect([await read(2), names().length]).toEqual([['first attempt'], 1001]);
+
+  await cluster.pass(600_000);
+  await write(other, keyed('more', 500));
+  await write(other, put('k', 'last'));
+  expect(['c0', 'c1', 'more'].map((name) => names().includes(name))).toEqual([false, true, true]);
 });

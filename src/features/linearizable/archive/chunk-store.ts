@@ -1,6 +1,6 @@
 import { formatDot } from '../../../core/causality/dot.ts';
 import { type Timestamp, timestampAt } from '../../../core/causality/timestamp.ts';
-import { RECEIPTS_MS } from '../../../core/idempotency/receipts.ts';
+import { RECEIPTS_MS } from '../../../core/idempotency/receipt-quotas.ts';
 import type { ObjectKey } from '../../../core/ids.ts';
 import type { Clock, Logger, Store } from '../../../platform/contracts/ports.ts';
 import { PeriodicTask } from '../../../platform/scheduling/periodic-task.ts';

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { ballot } from '../../../../test/support/paxos.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, timestampAt } from '../../../core/causality/timestamp.ts';
-import { RECEIPTS_MS } from '../../../core/idempotency/receipts.ts';
+import { RECEIPTS_MS } from '../../../core/idempotency/receipt-quotas.ts';
 import { objectKey } from '../../../core/ids.ts';
 import { GENERATED_PREFIX } from '../../../core/versions/receipt.ts';
 import { loadHashes } from '../../../platform/system/hash.ts';

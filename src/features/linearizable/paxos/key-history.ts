@@ -2,7 +2,7 @@ import { ByteReader, ByteWriter, bufferOf } from '../../../core/bytes.ts';
 import { type Dot, sameDot } from '../../../core/causality/dot.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampMs } from '../../../core/causality/timestamp.ts';
-import { RECEIPTS_MS } from '../../../core/idempotency/receipts.ts';
+import { RECEIPTS_MS } from '../../../core/idempotency/receipt-quotas.ts';
 import { type EncodedReceipt, type Receipt, readReceipts, writeReceipts } from '../../../core/versions/receipt.ts';
 import { CLOCK_SKEW_MS_MAX } from './acceptor.ts';
 import { RECEIPTS_KEPT, receiptLogOf, receiptsIn } from './linearizable-receipts.ts';

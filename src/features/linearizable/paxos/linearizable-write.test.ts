@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { ballot, put, remove, versionBy } from '../../../../test/support/paxos.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { timestampAt } from '../../../core/causality/timestamp.ts';
-import { RECEIPTS_MS } from '../../../core/idempotency/receipts.ts';
+import { RECEIPTS_MS } from '../../../core/idempotency/receipt-quotas.ts';
 import { GENERATED_PREFIX } from '../../../core/versions/receipt.ts';
 import { decodeVersion, headOf } from '../../../core/versions/version.ts';
 import { receiptsIn } from './linearizable-receipts.ts';

@@ -15,7 +15,7 @@ import {
   timestampMs,
 } from '../../../core/causality/timestamp.ts';
 import { type Condition, isUnchanged } from '../../../core/condition.ts';
-import { RECEIPTS_MS } from '../../../core/idempotency/receipts.ts';
+import { RECEIPTS_MS } from '../../../core/idempotency/receipt-quotas.ts';
 import type { Delete, Put, Update } from '../../../core/key-change.ts';
 import { isAbsent } from '../../../core/reduction/linearizable.ts';
 import { TIMEOUT_MS_MAX } from '../../../core/timeout.ts';

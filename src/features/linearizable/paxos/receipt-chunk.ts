@@ -19,7 +19,7 @@ import { ByteReader, ByteWriter, tryDecode } from '../../../core/bytes.ts';
 import { type Dot, readDot, sameDot, writeDot } from '../../../core/causality/dot.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { type Timestamp, timestampMs } from '../../../core/causality/timestamp.ts';
-import { RECEIPTS_MS } from '../../../core/idempotency/receipts.ts';
+import { RECEIPTS_MS } from '../../../core/idempotency/receipt-quotas.ts';
 import { receiptChunkIn } from '../../../core/versions/encoded-version.ts';
 import { type EncodedReceipt, NO_RECEIPTS, readReceipts, writeReceipts } from '../../../core/versions/receipt.ts';
 import { inheritedReceipts, receiptLogOf } from './linearizable-receipts.ts';

@@ -1,5 +1,6 @@
 import { timestampAt, timestampMs } from '../../../core/causality/timestamp.ts';
-import { keptUntilSpent, RECEIPTS_MS } from '../../../core/idempotency/receipts.ts';
+import { RECEIPTS_MS } from '../../../core/idempotency/receipt-quotas.ts';
+import { keptUntilSpent } from '../../../core/idempotency/receipts.ts';
 import type { Partition } from '../../../core/ids.ts';
 import { TIMEOUT_MS_MAX } from '../../../core/timeout.ts';
 import type { EncodedReceipt } from '../../../core/versions/receipt.ts';

@@ -8,13 +8,14 @@ import { encodeOperation, withRoundedNumbers } from '../../../core/crdt/operatio
 import { NO_STATES } from '../../../core/crdt/sum-states.ts';
 import { isForwardedName } from '../../../core/idempotency/forwarded-name.ts';
 import { MISMATCH_DETAIL } from '../../../core/idempotency/mismatch.ts';
-import { receiptsLifeMs, receiptsOf, receiptWith } from '../../../core/idempotency/receipts.ts';
+import { RECEIPTS_MS, RETRIES_MAX } from '../../../core/idempotency/receipt-quotas.ts';
+import { hasRoomForRetry, receiptsLifeMs, receiptsOf, receiptWith } from '../../../core/idempotency/receipts.ts';
 import type { Partition } from '../../../core/ids.ts';
 import { lastTimestamp, visible } from '../../../core/reduction/reduction.ts';
 import { hasCrdtEntries } from '../../../core/versions/encoded-version.ts';
 import { LWW_FOREVER } from '../../../core/versions/kind.ts';
 import { withTimestamp } from '../../../core/versions/legacy-receipts.ts';
-import { EncodedReceipt } from '../../../core/versions/receipt.ts';
+import { EncodedReceipt, NO_RECEIPTS } from '../../../core/versions/receipt.ts';
 import { valuesIn } from '../../../core/versions/sibling-stats.ts';
 import { encodeVersion, headOf, NO_CONTENT, timestampOf } from '../../../core/versions/version.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
@@ -27,6 +28,8 @@ import { touchValues } from './touch-values.ts';
 export interface NewVersionsDeps extends CrdtOperationsDeps {
   readonly hlc: Pick<HybridClock, 'next' | 'observe' | 'reserve'>;
   readonly checksum32: (bytes: Uint8Array) => number;
+  /** Whether all members can read timed marks. Default: true. */
+  readonly hasTimedMarks?: () => boolean;
   /** Omits the inherited receipts of retries of which this owner has applied every copy. */
   readonly withoutSpent?: (partition: Partition, receipts: readonly EncodedReceipt[]) => readonly EncodedReceipt[];
 }
@@ -42,7 +45,7 @@ export class NewVersions {
 
   /**
    * The container after the write; stores nothing. A fallback has an empty clock, and no `owned` partition.
-   * Errors: wrong-type, value-too-large, and those of {@link touchValues}.
+   * Errors: wrong-type, value-too-large, overloaded, and those of {@link touchValues}.
    */
   make(
     write: ClientWrite,
@@ -100,6 +103,7 @@ export class NewVersions {
     const mayDrop = owned !== undefined && replaced.length === before.siblings.length;
     const inherited = mayDrop && withoutSpent !== undefined ? withoutSpent(owned, all) : all;
     const own = this.receiptFor(write, dot, timestamp);
+    if (own?.isTimed) this.requireRoomForRetry(write, before);
     const receipts = own === undefined ? inherited : [own, ...inherited];
     const isTombstone = change.kind === 'delete';
     if (isTombstone && receipts.length === 0 && timestamp > lwwUntil(key)) return undefined;
@@ -116,6 +120,14 @@ export class NewVersions {
       contentType,
       meta,
     });
+  }
+
+  /** To forget an earlier retry instead would let its abandoned attempt undo later writes. Errors: overloaded. */
+  private requireRoomForRetry({ receipts = NO_RECEIPTS }: ClientWrite, { siblings }: Container): void {
+    if (hasRoomForRetry(valuesIn(siblings), receipts, this.deps.nowMs())) return;
+    const limit = `${RETRIES_MAX} retries in ${RECEIPTS_MS / 60_000} minutes`;
+    const detail = `the key has reached its limit of ${limit}, and an earlier attempt of this write may still be applied`;
+    throw new StoreError('overloaded', detail, { outcome: 'not_applied', retryable: true, retryAfterS: 60 });
   }
 
   reserveTimestamps(sequence: Sequence): Sequence {
@@ -141,7 +153,8 @@ export class NewVersions {
     const { idempotencyKey, attempt } = write;
     if (idempotencyKey === undefined) return undefined;
     const isRetry = attempt === 'retry';
-    return EncodedReceipt.of({ idempotencyKey, tag: this.digest(write), isRetry, dot, timestamp });
+    const isTimed = isRetry && !isForwardedName(idempotencyKey) && this.deps.hasTimedMarks?.() !== false;
+    return EncodedReceipt.of({ idempotencyKey, tag: this.digest(write), isRetry, isTimed, dot, timestamp });
   }
 
   /**
