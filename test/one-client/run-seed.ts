@@ -131,15 +131,12 @@ class Run {
     const keepsNode = dice.chance(0.6);
     let node: Machine | undefined;
     const nextNode = (): Machine => {
-      // The copy of a forwarded put with an `Idempotency-Key` is remembered for only eight writes
-      // (docs/reference/retries.md).
-      const candidates = story.writesMany && key.address.type === 'value' ? owners : cluster.machines;
       if (node === undefined || !keepsNode || stall.affects(node))
-        node = dice.pick(candidates.filter((machine) => !stall.affects(machine)));
+        node = dice.pick(cluster.machines.filter((machine) => !stall.affects(machine)));
       return node;
     };
     const calls = new NodeClientCalls(this.client, key, nextNode, () => `c${++this.calls}`);
-    const story: Story = new Story(dice, cluster, calls, stall);
+    const story = new Story(dice, cluster, calls, stall);
     await story.prepare();
     if (dice.chance(0.8)) await this.converge([key]);
     await story.tell(dice.pick(dice.chance(0.8) ? owners : cluster.machines));

@@ -28,7 +28,7 @@ export class Story {
   /** Whether the abandoned attempt has a short `ttl`, which the next write lifts. */
   private readonly liftsExpiry: boolean;
   /** Whether more writes follow the retry than a key remembers. */
-  readonly writesMany: boolean;
+  private readonly writesMany: boolean;
 
   constructor(
     private readonly dice: Dice,

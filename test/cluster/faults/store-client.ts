@@ -292,7 +292,6 @@ function toldBy(answer: Answer): Told {
     coordinator,
     heldBy: heldBy.map(({ node }) => node),
     readFrom: readFrom.map(({ node }) => node),
-    isHedged: coordinators.length > 1,
   };
 }
 
