@@ -31,6 +31,7 @@ export const EXCUSES = {
   'the node reached no peer with later properties': 'applies the bucket properties that it last knew',
   'losers may have filled the key': 'a write with a context from the isolated node can replace siblings',
   'the winner was overwritten while its bucket left lww': 'A value that lost just before the change',
+  'a put was forwarded to the bad node': 'A put that was forwarded to a slow owner waits for that owner',
   'a forwarded increment is hedged late': 'until the owner has been slow for a quarter of a second',
 } as const;
 

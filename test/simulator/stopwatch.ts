@@ -7,8 +7,10 @@ import type {
   WriteRequest,
   WriteResult,
 } from '../../src/replication/coordinator/api.ts';
+import type { WriteExplanation } from '../../src/replication/coordinator/explanation.ts';
 import { repliesFromShortReply } from '../../src/server/redis/keys/update-replies.ts';
 import { encodeReply } from '../../src/server/redis/protocol/reply.ts';
+import { bucketKindOf } from './planning/key-names.ts';
 import type { Simulation } from './simulation.ts';
 import { isOfLinearizableBucket } from './workloads/linearizable-keys.ts';
 
@@ -28,6 +30,8 @@ interface Ending {
   readonly failure?: string | undefined;
   /** What the request waited for, as far as its node tells. */
   readonly explanation?: unknown;
+  /** The owners to which its puts were forwarded, if their bucket keeps siblings. */
+  readonly forwardedTo?: readonly string[];
 }
 
 /** Times the requests of a plan with a bad node, for `checkLatency`. */
@@ -50,17 +54,22 @@ export class Stopwatch {
       },
       write: (request) => {
         const result = keys.write(explaining(request));
-        this.time(prefixOf(request) + kindOf(request), nameOf(request), result.then(endingOf), isForwarded(request));
+        this.time(
+          prefixOf(request) + kindOf(request),
+          nameOf(request),
+          endingOfWrite(request, result),
+          isForwarded(request),
+        );
         return result;
       },
       writeAll: (requests) => {
-        const results = keys.writeAll(requests);
+        const results = keys.writeAll(requests.map(explaining));
         const [first] = requests;
         if (first !== undefined)
           this.time(
             prefixOf(first) + kindOfBatch(requests),
             nameOf(first),
-            endingOfBatch(results),
+            endingOfBatch(requests, results),
             requests.some(isForwarded),
           );
         return results;
@@ -138,9 +147,22 @@ function endingOfError(error: unknown): Ending {
   return { failure: `${error.code}: ${error.message}`, explanation: error.details.explain };
 }
 
-/** That of a write that has failed, or else of the slowest. */
-async function endingOfBatch(results: readonly Promise<WriteResult>[]): Promise<Ending> {
+async function endingOfWrite({ bucket, key, change }: WriteRequest, result: Promise<WriteResult>): Promise<Ending> {
+  const ending = await result.then(endingOf, endingOfError);
+  if (change.kind !== 'put' || bucketKindOf(objectKey(bucket, key)) === 'last') return ending;
+  const { coordinators = [] } = (ending.explanation ?? {}) as Partial<WriteExplanation>;
+  return { ...ending, forwardedTo: coordinators.map(({ node }) => node) };
+}
+
+/** That of a write that has failed, or else of the slowest, which may have waited for any other. */
+async function endingOfBatch(
+  requests: readonly WriteRequest[],
+  results: readonly Promise<WriteResult>[],
+): Promise<Ending> {
   const endings: Ending[] = [];
-  await Promise.all(results.map(async (result) => endings.push(await result.then(endingOf, endingOfError))));
-  return endings.find(({ failure }) => failure !== undefined) ?? endings.at(-1) ?? {};
+  await Promise.all(
+    requests.map(async (request, at) => results[at] && endings.push(await endingOfWrite(request, results[at]))),
+  );
+  const forwardedTo = endings.flatMap((ending) => ending.forwardedTo ?? []);
+  return endings.find(({ failure }) => failure !== undefined) ?? { ...endings.at(-1), forwardedTo };
 }

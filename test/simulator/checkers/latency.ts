@@ -18,7 +18,7 @@ export const MAX_MARGIN_MS = 75;
  * 3. At most 1 % of the requests of a kind take {@link P99_MARGIN_MS} longer than its calm p99. A run is only a sample:
  *    see {@link lateMax}, and {@link latencyOverAllSeeds} for the stricter limit on many runs.
  *
- * {@link excuseOf} has the exception.
+ * {@link excuseOf} has the exceptions.
  */
 export function checkLatency(simulation: Simulation): void {
   const { plan, stopwatch, tally } = simulation;
@@ -51,11 +51,11 @@ function checkSpell(
   const { tally } = simulation;
   const judged: TimedRequest[] = [];
   for (const request of requests) {
-    const excuse = excuseOf(request);
+    const excuse = excuseOf(spell, request);
     const hasFailed = request.failure !== undefined;
     const isLate = request.tookMs > lateAfterMs(calm);
     if (excuse === undefined) judged.push(request);
-    else if (isLate) tally.excused('latency', excuse);
+    else if (hasFailed || isLate) tally.excused('latency', excuse);
     if (hasFailed || (isLate && excuse === undefined)) tally.note(LATE_OR_FAILED);
   }
   tally.judged('latency', judged.length);
@@ -77,9 +77,14 @@ export function latencyOverAllSeeds(tally: Tally): readonly string[] {
   return [`latency: over all seeds, ${count} of ${judged} requests were late or failed, and ${allowed} may`];
 }
 
-/** Why the request may be late. Nothing excuses a failure. */
-const excuseOf = ({ kind, failure, isForwarded }: TimedRequest): Excuse | undefined =>
-  failure === undefined && kind.startsWith('CRDT ') && isForwarded ? 'a forwarded increment is hedged late' : undefined;
+/** Why the request may be late. Only a forwarded put may also fail, which still counts over all seeds. */
+function excuseOf({ node }: BadSpell, request: TimedRequest): Excuse | undefined {
+  const { kind, failure, isForwarded, forwardedTo = [] } = request;
+  if (forwardedTo.includes(idOf(node)) && (failure === undefined || failure.startsWith('quorum-not-met')))
+    return 'a put was forwarded to the bad node';
+  const isLateIncrement = failure === undefined && kind.startsWith('CRDT ') && isForwarded;
+  return isLateIncrement ? 'a forwarded increment is hedged late' : undefined;
+}
 
 type Finding = readonly [request: TimedRequest, why: string];
 
