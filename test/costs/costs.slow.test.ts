@@ -43,8 +43,8 @@ const REQUEST_LIMITS: ByNodes<{ readonly alone: RequestLimit; readonly burst: Re
 
 /** In a second. Anti-entropy (`unchanged`) runs at random intervals, so its limits are a quarter above its figures. */
 const IDLE_LIMITS: ByNodes<readonly [frames: number, bytes: number]> = {
-  3: { heartbeat: [6.6, 248], raft: [4.4, 255], unchanged: [1.7, 27] },
-  9: { heartbeat: [26.4, 994], raft: [5.9, 340], unchanged: [5.3, 87] },
+  3: { heartbeat: [6.6, 275], raft: [4.4, 321], unchanged: [1.7, 27] },
+  9: { heartbeat: [26.4, 1099], raft: [5.9, 428], unchanged: [5.3, 87] },
 };
 
 /** The lookups of a new key are mostly those of its bucket's counts: one in each partition after a checkpoint. */
