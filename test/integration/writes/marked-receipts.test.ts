@@ -41,7 +41,8 @@ async function start() {
       withholdWrites();
       for (const i of times(callers)) await errorOf(write(stalled, keyed(`c${i}`, 0, { timeoutMs: 20 })));
       cutOff();
-      for (const i of times(callers)) await write(other, keyed(`c${i}`, 500));
+      // The stalled owner holds only the last attempt, so its retry must be the one that is easiest to forget.
+      for (const i of times(callers).toReversed()) await write(other, keyed(`c${i}`, 500));
     },
     /** The stalled owner stores a forwarded put, and another owner the retry that the same node forwards. */
     async forwardAndRetry() {
