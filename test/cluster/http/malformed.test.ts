@@ -7,7 +7,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { nodeId } from '../../../src/core/ids.ts';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '../../../src/platform/rpc/protocol.ts';
+import { PROTOCOL_VERSION } from '../../../src/platform/rpc/protocol.ts';
 import { encodeHello, NO_CLUSTER, RUN_ID_BYTES } from '../../../src/platform/rpc/transport/handshake.ts';
 import { eventually } from '../../support/eventually.ts';
 import { RawConnection, send } from '../support/http-request.ts';
@@ -270,7 +270,7 @@ describe('garbage on the port between nodes', () => {
     [
       'of another version',
       () => hello('test', 'n2', 'n1', 99),
-      `n1 speaks protocol version ${PROTOCOL_VERSION_MIN} to ${PROTOCOL_VERSION}, and the connecting node 99: upgrade n1`,
+      `n1 speaks protocol version ${PROTOCOL_VERSION}, and the connecting node 99: upgrade n1`,
     ],
   ])('a handshake %s is refused with the reason', async (_what, bytes, reason) => {
     expect(await open(cluster.rpcPort('n1')).write(bytes()).whole()).toContain(reason);

@@ -1,6 +1,7 @@
 /** Nodes that are about to stop, and hand over what the others need. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { nodeId } from '../../../src/core/ids.ts';
+import { messageKind } from '../../simulator/trace.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { put } from '../../support/requests.ts';
 
@@ -111,7 +112,8 @@ describe('a node whose neighbours do not reach each other', () => {
     await three.until(() => ['n2', 'n3'].includes(three.node('n2').membership.leader ?? ''), 'another leader');
     if (three.node('n2').membership.leader === 'n3') three.node('n3').membership.transferLeadership();
     await three.until(() => three.node('n2').membership.leader === 'n2', 'n2 to lead');
-    three.loses = losesFrom('n3', 'n1');
+    // Replies pass, or n1 would wait for n3 to confirm its folder, and so would not have only just started.
+    three.loses = (from, to, message) => from === 'n3' && to === 'n1' && messageKind(message)?.envelope !== 'reply';
     await three.launch('n1');
     await three.until(() => three.node('n1').membership.servingState.mayCoordinate, 'n1 to serve', 2000);
     expect(await waitsOf(three, 'n2')).toEqual([
