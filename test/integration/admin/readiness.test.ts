@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { connectRedis } from '../../support/cluster-redis.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isHeartbeat } from '../../support/messages.ts';
-import { get, put, valuesOf } from '../../support/requests.ts';
+import { get, put, remove, valuesOf } from '../../support/requests.ts';
 
 it('a node is ready once the default quorums can be had through it, also where others coordinate', async () => {
   const cluster = new InProcessCluster({ nodes: 5, n: 3 });
@@ -12,7 +12,7 @@ it('a node is ready once the default quorums can be had through it, also where o
   await cluster.pass(2000);
   expect(api.notReady()).toContain(blind);
   const rejections = async () => {
-    const writes = Array.from({ length: 40 }, (_, i) => api.keys.write(put(`k${i}`, 'v', { sloppy: false })));
+    const writes = Array.from({ length: 40 }, (_, i) => api.keys.write(remove(`k${i}`)));
     const ended = await cluster.settle(Promise.allSettled(writes));
     return ended.flatMap((one) => (one.status === 'rejected' ? one.reason.code : []));
   };
