@@ -22,6 +22,7 @@ import type { MembershipView } from '../../replication/membership/membership-vie
 import type { ServingState } from '../../replication/membership/serving-state.ts';
 import type { RepairDeps } from '../../replication/repair/repair-deps.ts';
 import { hintKey } from '../../replication/replica/hints/hint-format.ts';
+import { type HybridClock, lastStampRecord } from '../../replication/replica/hybrid-clock.ts';
 import { storeErrorOf } from '../../replication/replica/partition/record-errors.ts';
 import type { Checksum32 } from '../../storage/devices.ts';
 import { isLastPage } from '../../storage/last-page.ts';
@@ -32,6 +33,7 @@ import { PageAudit } from './page-audit.ts';
 export interface BackupDeps
   extends RepairDeps<'store' | 'hints' | 'catchUp' | 'clock' | 'pacer' | 'logger' | 'currentView'> {
   readonly servingState: ServingState;
+  readonly hlc: HybridClock;
   readonly checksum32: Checksum32;
   readonly appliedIndex: () => number;
 }
@@ -248,7 +250,7 @@ export class BackupSource {
 
   /** The records that make the copy a backup. A node that starts from it examines it, and then catches up. */
   private mark(incomplete: IncompleteValues, copiedIn: CopyEpochs): readonly MetaChange[] {
-    const { store, clock, catchUp, appliedIndex } = this.deps;
+    const { store, clock, hlc, catchUp, appliedIndex } = this.deps;
     const identity = storedIdentity(store);
     if (identity === undefined) throw new StoreError('not-ready', 'this data folder is new');
     const { state } = this.requireView();
@@ -260,6 +262,8 @@ export class BackupSource {
       identityRecord(identity),
       foundersRecord(state.members),
       CatchUp.ofBackup(copiedIn),
+      // Not the highest stored timestamp: one key from a fast clock would put every restored clock ahead.
+      lastStampRecord(hlc.last),
       { key: BACKUP, value: encodeMetadata(metadata) },
     ];
   }

@@ -2,11 +2,7 @@ import { DecodeError } from '../../core/bytes.ts';
 import { decodeContainer } from '../../core/causality/container.ts';
 import { actorIncarnation, type Dot } from '../../core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, hasDot } from '../../core/causality/dot-set.ts';
-import type { Sibling } from '../../core/causality/sibling-list.ts';
-import { NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts';
-import { touchIn } from '../../core/causality/touch.ts';
 import type { Partition } from '../../core/ids.ts';
-import { timestampOf } from '../../core/versions/version.ts';
 import type { MetaChange } from '../../platform/contracts/ports.ts';
 import { decodeHint, HINTS } from '../../replication/replica/hints/hint-format.ts';
 import type { Checksum32, StateEntry, StateTable, StateWrite } from '../../storage/devices.ts';
@@ -98,8 +94,6 @@ export class BackupTable {
 export class BackupVerifier implements BackupTotals {
   objects = 0;
   highestGrant = 0;
-  /** Of all versions and their touches, also in hints. */
-  highestTimestamp = NO_TIMESTAMP;
   private readonly clocks = new Map<Partition, DotSet>();
 
   /** `name`: what errors call the backup. */
@@ -131,20 +125,11 @@ export class BackupVerifier implements BackupTotals {
       if (!siblings.every(({ dot }) => hasDot(causalClock, dot)))
         throw damagedBackup(this.name, `the clock of partition ${parsed.partition} does not cover a stored write`);
       this.noteIncarnations(context);
-      this.noteTimestamps(siblings);
     } else if (parsed.kind === 'meta' && parsed.key.startsWith(HINTS)) {
       const { dots, container } = decodeHint(value).writes;
       this.noteIncarnations([...dots, ...container.context, ...container.siblings.map(({ dot }) => dot)]);
-      this.noteTimestamps(container.siblings);
     }
     return true;
-  }
-
-  private noteTimestamps(siblings: readonly Sibling[]): void {
-    for (const { version } of siblings) {
-      const touched = touchIn(version)?.timestamp ?? NO_TIMESTAMP;
-      this.highestTimestamp = Math.max(this.highestTimestamp, timestampOf(version), touched) as Timestamp;
-    }
   }
 
   private noteIncarnations(dots: readonly Pick<Dot, 'actor'>[]): void {

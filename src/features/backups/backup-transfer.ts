@@ -4,7 +4,6 @@ import { FatalError } from '../../platform/contracts/errors.ts';
 import type { MetaChange } from '../../platform/contracts/ports.ts';
 import { CatchUp } from '../../replication/membership/joining/catch-up.ts';
 import { BACKUP, storedIdentity } from '../../replication/membership/joining/data-folder.ts';
-import { lastStampRecord } from '../../replication/replica/hybrid-clock.ts';
 import type { Checksum32, StateEntry, StateTable } from '../../storage/devices.ts';
 import { BackupReader, damagedBackup } from './backup-reader.ts';
 import {
@@ -86,10 +85,8 @@ export async function restoreBackup(
   step: Step,
 ): Promise<void> {
   const table = new BackupTable(state, checksum32);
-  const check = await readThrough(source, step, (entries) => table.takeEntries(entries));
-  requireComplete(source, check, backup);
-  const marks = [{ key: BACKUP, value: RESTORED }, CatchUp.ofBackup(backup.metadata.copiedIn)];
-  table.putMeta([...marks, lastStampRecord(check.highestTimestamp)]);
+  requireComplete(source, await readThrough(source, step, (entries) => table.takeEntries(entries)), backup);
+  table.putMeta([{ key: BACKUP, value: RESTORED }, CatchUp.ofBackup(backup.metadata.copiedIn)]);
   await table.flush();
 }
 
@@ -103,7 +100,7 @@ async function readThrough(
   source: BackupReader,
   step: Step,
   take: (entries: readonly StateEntry[]) => Promise<void> = () => Promise.resolve(),
-): Promise<BackupVerifier> {
+): Promise<BackupTotals> {
   const check = new BackupVerifier(source.name);
   for (const entries of source.entries()) {
     await take(entries.filter((entry) => check.take(entry)));

@@ -10,7 +10,7 @@ import {
   strip,
 } from '../../core/causality/container.ts';
 import { type DotSet, EMPTY_DOTS, union } from '../../core/causality/dot-set.ts';
-import { NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts';
+import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
 import { bucketsDeletedSince } from '../../core/cluster/bucket-deletion.ts';
 import type { ClusterState } from '../../core/cluster/cluster-state.ts';
 import { bucketOf, type ObjectKey, type Partition } from '../../core/ids.ts';
@@ -20,7 +20,6 @@ import { reduce } from '../../core/reduction/reduction.ts';
 import type { Hashes } from '../../platform/system/hash.ts';
 import { predateBucket } from '../../replication/replica/deleted-buckets.ts';
 import { decodeHint, encodeHint, HINTS, parseHintKey } from '../../replication/replica/hints/hint-format.ts';
-import { lastStampRecord } from '../../replication/replica/hybrid-clock.ts';
 import type { Checksum32, StateEntry, StateTable } from '../../storage/devices.ts';
 import { clockValue, parseStateKey } from '../../storage/state/state-format.ts';
 import type { BackupReader } from './backup-reader.ts';
@@ -81,8 +80,7 @@ export async function mergeBackups(
     if (++keys % KEYS_PER_STEP === 0 || full.length > 0)
       await step(Math.max(...inputs.map(({ check }) => check.objects)));
   }
-  const highest = Math.max(...inputs.map(({ check }) => check.highestTimestamp)) as Timestamp;
-  for (const input of inputs) await input.finish(highest);
+  for (const input of inputs) await input.finish();
 }
 
 function firstKey(inputs: readonly MergeInput[]): Uint8Array | undefined {
@@ -202,10 +200,9 @@ class MergeInput {
     for (const entry of this.split.entriesFor({ key, value })) this.target.takeEntry(entry.key, entry.value);
   }
 
-  /** The node's clock begins at `highest`, so that it notices if the backups are ahead of the time. */
-  async finish(highest: Timestamp): Promise<void> {
+  async finish(): Promise<void> {
     requireComplete(this.folder.source, this.check, this.folder);
-    this.target.putMeta([...(this.plan.changes.get(this.folder.identity.node) ?? []), lastStampRecord(highest)]);
+    this.target.putMeta(this.plan.changes.get(this.folder.identity.node) ?? []);
     await this.target.flush();
   }
 }

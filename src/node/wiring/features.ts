@@ -19,7 +19,7 @@ export type Features = ReturnType<typeof createFeatures>;
 /** Builds the features on the core, which imports none of them, and knows only their stored formats. */
 export function createFeatures(
   { config, ports, membership, common }: NodeBase,
-  { replicas, versions, hints }: ReplicaLayer,
+  { replicas, versions, hints, hlc }: ReplicaLayer,
   { deps, eventual, ownerQueries }: CoordinatorLayer,
 ) {
   const collections = createCollections(deps, common.pacer);
@@ -56,6 +56,7 @@ export function createFeatures(
   const backups = new BackupSource({
     ...common,
     hints,
+    hlc,
     checksum32: ports.checksum32,
     appliedIndex: () => membership.raftMetrics?.applied ?? 0,
   });
