@@ -225,9 +225,9 @@ class RaceChecker {
 
   /** How many had begun when its last attempt ended. */
   private outagesBefore(write: RacingWrite): number {
-    const { plan, world, sinceReadyMs } = this.simulation;
+    const { faults, world, sinceReadyMs } = this.simulation;
     const endMs = endOf(write) - (world.nowMs - sinceReadyMs);
-    return plan.faults.filter((fault) => isOutage(fault) && fault.atMs <= endMs).length;
+    return faults.struck.filter((fault) => isOutage(fault) && fault.atMs <= endMs).length;
   }
 
   /** With `n=1`, `r=1` is a majority. */

@@ -35,6 +35,8 @@ type Crash = Pick<Extract<Fault, { kind: 'crash' }>, 'power' | 'silent' | 'forMs
  * out.
  */
 export class Faults {
+  /** The faults so far, including those that a workload has caused. */
+  readonly struck: Fault[] = [];
   readonly rotting: Rotting;
   readonly guests: Guests;
   readonly memberChanges: MemberChanges;
@@ -61,6 +63,7 @@ export class Faults {
 
   strike(fault: Fault): void {
     if (this.simulation.healed) return;
+    this.struck.push(fault);
     this.simulation.say('world', JSON.stringify(fault));
     this.simulation.tally.note(`fault: ${fault.kind}`);
     switch (fault.kind) {
