@@ -50,7 +50,7 @@ it.each(['the cluster', 'one node'])(
     if (what === 'the cluster') await restoreFolders(cluster, backups);
     else {
       await cluster.stop('n2');
-      await restoreTo(cluster, backups[1]);
+      for (const backup of backups) if (backup.identity.node === 'n2') await restoreTo(cluster, backup);
     }
     await cluster.start(what === 'the cluster' ? cluster.ids : ['n2']);
     await cluster.pass(10_000);
