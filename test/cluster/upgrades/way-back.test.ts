@@ -172,7 +172,7 @@ describe('a cluster whose upgrade to the release before is unfinished', () => {
     expect(await drawn(['n1', 'a'], ['n2', 'b'], ['n1', 'a'])).toEqual([1, 2, 1]);
     await cluster.kill(['n1'], 'SIGTERM');
     const early = cluster.launch('n1');
-    await cluster.says(early, /coordinates no writes yet: n3 last ran a release before 0\.12\.0/);
+    await cluster.says(early, /coordinates no writes yet: n3 last ran a release before 0\.13\.0/);
 
     await cluster.start(['n3'], released);
     await cluster.says(early, /^ready n1 /m);
