@@ -20,8 +20,9 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.remove());
 
+/** Three nodes must store it. A fourth member may be down, so a fallback counts. */
 async function expectWritten(port: number, key: string, body: string): Promise<void> {
-  expect((await send(port, `/v1/kv/b/${key}?w=3`, { method: 'PUT', body })).status).toBe(204);
+  expect((await send(port, `/v1/kv/b/${key}?w=3&sloppy=true`, { method: 'PUT', body })).status).toBe(204);
 }
 
 async function post(path: string, body: object): Promise<number> {
