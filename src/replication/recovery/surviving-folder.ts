@@ -47,9 +47,8 @@ export class SurvivingFolder {
   async bootstrap(random: Random, wallMs: number, access = this.state.access): Promise<number> {
     const { identity, last, store } = this;
     const before = { ...this.state, access };
-    const recovery = newRecoveryId(highestIncarnation(before.members, last.index, secondsOf(wallMs)), () =>
-      random.next(),
-    );
+    const highest = highestIncarnation(before.members, last.index, secondsOf(wallMs));
+    const recovery = newRecoveryId(highest, () => random.next());
     if (recovery === undefined)
       throw new FatalError('this cluster cannot be recovered any more: its log indexes are used up');
     const recoveries = [...(identity.recoveries ?? []), recovery].slice(-RECOVERIES_KEPT);

@@ -203,9 +203,8 @@ export class StaleFolderCheck {
     const { number } = folder;
     invariant(own !== undefined && number !== undefined, 'only a member asks');
     const log = { raft: this.group.id, openedAt: flushedLogs.openedAt, hasResynced: this.hasResynced };
-    const body = pack({ number, host: own.host, rpc: own.rpc, former: peers.formerAddresses, log } satisfies z.infer<
-      typeof requestSchema
-    >);
+    const request = { number, host: own.host, rpc: own.rpc, former: peers.formerAddresses, log };
+    const body = pack(request satisfies z.infer<typeof requestSchema>);
     const replies = await Promise.all(
       queried.map(async (peer) => {
         const outcome = await calls.request(peer, LATEST_START, body, Math.max(1, withinMs));

@@ -165,21 +165,8 @@ export type ProblemFacts = Pick<StoreError, 'code' | 'message' | 'details'>;
 /** The problem document (RFC 9457). `instance` is the request's path, undefined if it could not be read. */
 export function problemText(error: ProblemFacts, instance: string | undefined): string {
   const kind = PROBLEMS[error.code];
-  const {
-    required,
-    acked,
-    failed,
-    pending,
-    owners,
-    linearizable,
-    outcome,
-    retryable,
-    epoch,
-    field,
-    operation,
-    present,
-    explain,
-  } = error.details;
+  const { required, acked, failed, pending, owners, linearizable } = error.details;
+  const { outcome, retryable, epoch, field, operation, present, explain } = error.details;
   return JSON.stringify({
     type: 'about:blank',
     title: kind.title,
