@@ -268,6 +268,17 @@ describe('checkpoints', () => {
     expect([rates[10], store.isBehind]).toEqual([0, true]);
   });
 
+  it('hold back background writers from half of the memtable on, until they have ended', async () => {
+    const { store, held } = await heldStore({ checkpointBytes: 500, memtableBytesMax: 2000 });
+    for (let i = 0; !store.hasBacklog && i < 20; i++) store.apply(p1, key(`k${i}`), Buffer.alloc(100), []);
+    expect(store.stats().memtableBytes).toBeGreaterThanOrEqual(1000);
+    expect(store.writeRate).toBeGreaterThan(0);
+    await turn();
+    await held.releaseAll();
+    await turn();
+    expect(store.hasBacklog).toBe(false);
+  });
+
   it('recycle the log: the segments stay few however much is written', async () => {
     const { store, clock, log } = await openTestStore({ limits: { spareSegments: 1 } });
     for (let i = 0; i < 50; i++) {

@@ -251,6 +251,12 @@ export class StorageEngine implements Store, WatchedStore {
     return this.contents.bytes > this.spaceMonitor.bytesMax;
   }
 
+  /** Only while a checkpoint runs. If none can, as on a full disk, waiting would not help, and deletes must go on. */
+  get hasBacklog(): boolean {
+    const isHalfFull = this.contents.bytes >= this.settings.limits.memtableBytesMax / 2;
+    return (isHalfFull && this.checkpointing !== undefined) || this.isBehind;
+  }
+
   /** Backpressure: falls with the free space, so that writers never use it up, even if the disk writes nothing. */
   get writeRate(): number {
     const { bytesMax } = this.spaceMonitor;

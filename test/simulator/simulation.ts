@@ -167,6 +167,7 @@ export class Simulation {
           fullReplyBytes: plan.shape.fullReplyBytes,
           isCold: plan.shape.isCold,
           dotLogMax: plan.shape.dotLogMax,
+          strippedBytesMax: plan.shape.strippedBytesMax,
           indexLimits: plan.shape.indexLimits,
           startsAsPrevious: index < (plan.shape.upgraded ?? 0),
           remembersWrites: plan.shape.remembersWrites,

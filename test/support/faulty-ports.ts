@@ -89,6 +89,8 @@ export class TestDisk {
   freeBytes = 2 ** 30;
   log: MemoryLogDevice;
   state: MemoryStateTable;
+  /** While it is set, checkpoints wait for it before they write. The log does not. */
+  checkpointDelay: (() => Promise<void>) | undefined;
   private capacity: DiskCapacity | undefined;
   private held: (() => void)[] | undefined;
 
@@ -134,6 +136,7 @@ export class TestDisk {
 
   private readonly settle: Settle = (operation, addedBytes = 0) => {
     const { held, isFull } = this;
+    if (operation === 'commit' && this.checkpointDelay !== undefined) return this.checkpointDelay();
     if (this.capacity?.lacks(addedBytes) || (isFull && (operation === 'create' || operation === 'commit')))
       return Promise.reject(Object.assign(new Error('no space left on device'), { code: 'ENOSPC' }));
     if (held === undefined || (operation !== 'sync' && operation !== 'commit')) return Promise.resolve();

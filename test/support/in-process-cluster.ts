@@ -151,6 +151,7 @@ export class InProcessCluster {
         compaction,
         pageCache: this.pageCaches.get(id),
         disk,
+        limits: { memtableBytesMax: (this.configs.get(id) ?? this.config).limits.memtableBytes },
         clock,
         logger,
         checksum32,

@@ -39,7 +39,7 @@ export const address: fc.Arbitrary<KeyAddress> = fc
     ...{ epoch: epoch(version), partition: partition(place), key: objectKey(bucket, key) },
   }));
 export const replicate: fc.Arbitrary<ReplicateRequest> = fc
-  .record({ address, dots, container, isHintDelivery: fc.boolean(), writeBack: fc.boolean() })
+  .record({ address, dots, container, isHintDelivery: fc.boolean(), writeBack: fc.boolean(), canWait: fc.boolean() })
   .map(({ address, ...rest }) => ({ ...address, ...rest }));
 
 interface Form<T> {

@@ -83,7 +83,7 @@ export class BucketPurge {
     const { deletion, pass } = passes.reduce((a, b) => (b.pass.dueMs < a.pass.dueMs ? b : a));
     this.job.beginStep();
     const waitMs = Math.min(pass.dueMs - clock.monotonicMs(), RETRY_MS);
-    if (waitMs <= 0 && !store.isBehind) this.step(deletion, pass);
+    if (waitMs <= 0 && !store.hasBacklog) this.step(deletion, pass);
     this.task.runAfter(this.job.endStep(waitMs));
   }
 

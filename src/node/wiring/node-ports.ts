@@ -52,6 +52,8 @@ export interface NodePorts {
   readonly antiEntropy?: boolean | undefined;
   /** The number of recent writes whose keys a node remembers for anti-entropy. */
   readonly dotLogMax?: number | undefined;
+  /** Default: `STRIPPED_BYTES_MAX`. */
+  readonly strippedBytesMax?: number | undefined;
   /** Default: `INDEX_LIMITS`. */
   readonly indexLimits?: IndexLimits | undefined;
 }

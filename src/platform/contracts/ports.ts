@@ -296,6 +296,11 @@ export interface Store {
   durable(sequence: Sequence, level: Durability): Promise<void>;
   /** Backpressure: too many changes wait for the disk, so writes must be rejected until it has caught up. */
   readonly isBehind: boolean;
+  /**
+   * Backpressure for background writers, which begins long before that for clients: no write may begin that can wait
+   * (rule clients-first).
+   */
+  readonly hasBacklog: boolean;
   /** Bytes per second that clients may write in batches without causing rejections. Infinity without a backlog. */
   readonly writeRate: number;
   /** Whether a change may write a record of this size, or of each. Pure deletes need no check. `claim` defaults to `growing`. */

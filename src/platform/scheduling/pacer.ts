@@ -1,4 +1,4 @@
-import { type Clock, sleep } from '../contracts/ports.ts';
+import { type Clock, type Store, sleep } from '../contracts/ports.ts';
 
 /** The share of the node's time that concurrent jobs take together. The rest is left to requests. */
 const COMMON_SHARE = 1 / 2;
@@ -8,6 +8,8 @@ const COMMON_SHARE = 1 / 2;
  */
 const CHARGED_MS_MAX = 100;
 const PAUSE_MS_MAX = 1000;
+/** How often a job that waits for the store checks whether it may write again. */
+export const BACKLOG_POLL_MS = 10;
 
 export interface JobLimits {
   /** The minimum pause after each step. */
@@ -24,6 +26,8 @@ export interface JobLimits {
  * 2. Jobs whose steps alternate also share {@link COMMON_SHARE} of the time. Each step reserves its duration, divided
  *    by that share, at the end of a common timeline, and its job pauses until the reservation ends.
  * 3. No job starves: ahead of its reservation is at most one of each other job.
+ * 4. A job writes only while the store has no backlog (rule clients-first). It skips its step, or waits with
+ *    {@link PacedJob.awaitStore}. A step that rewrites records of any size checks before each of them.
  *
  * Checkpoints are not paced here. Writes are rejected when they fall behind, so they must speed up under load.
  */
@@ -82,5 +86,10 @@ export class PacedJob {
     await sleep(this.pacer.clock, this.endStep(minMs));
     if (readAhead !== undefined) await readAhead;
     this.beginStep();
+  }
+
+  /** Pauses until the job may write. `isOver` is called once for each pause, and ends the wait. */
+  async awaitStore(store: Pick<Store, 'hasBacklog'>, isOver: () => boolean): Promise<void> {
+    while (store.hasBacklog && !isOver()) await this.rest(BACKLOG_POLL_MS);
   }
 }

@@ -162,7 +162,7 @@ function readPromise(source: ByteReader): Retirement {
   return promise;
 }
 
-export type RetiredHintsDeps = RepairDeps<'hints' | 'clock' | 'pacer' | 'logger'>;
+export type RetiredHintsDeps = RepairDeps<'store' | 'hints' | 'clock' | 'pacer' | 'logger'>;
 
 type RetiredMembers = ReadonlyMap<MemberNumber, Retirement>;
 
@@ -199,7 +199,7 @@ export class RetiredHints {
     if (this.isStopped) return;
     this.job.beginStep();
     try {
-      if (this.work?.next().done === false) {
+      if (this.deps.store.hasBacklog || this.work?.next().done === false) {
         this.deps.clock.after(this.job.endStep(), () => this.step());
         return;
       }

@@ -41,10 +41,12 @@ const PRECONDITIONS = {
   compare: { role: 'holder', readiness: 'hasIncarnation' },
 } as const satisfies Record<string, Precondition>;
 
+const OVERLOADED = { outcome: 'not_applied', retryable: true, retryAfterS: 1 } as const;
+
 export interface AdmissionDeps {
   readonly ownership: Ownership;
   readonly servingState: Pick<ServingState, 'actor' | 'mayRead' | 'acceptsWrites'>;
-  readonly store: Pick<Store, 'isBehind'>;
+  readonly store: Pick<Store, 'isBehind' | 'hasBacklog'>;
   /** Errors: conflict, for late writes of previous incarnations. */
   readonly checkIncarnation: (write: ReplicateRequest) => void;
   readonly currentView: () => MembershipView | undefined;
@@ -77,6 +79,8 @@ export function admission({ ownership, servingState, store, checkIncarnation, cu
     }
     checkIncarnation(write);
     checkBackpressure(store);
+    if ((write.isHintDelivery === true || write.canWait === true) && store.hasBacklog)
+      throw new StoreError('overloaded', 'repairs wait until the disk has caught up', OVERLOADED);
   };
 }
 
@@ -94,6 +98,5 @@ export function checkEventualAllowed(
 /** Errors: overloaded, if writes outpace the disk. */
 export function checkBackpressure(store: Pick<Store, 'isBehind'>): void {
   if (!store.isBehind) return;
-  const details = { outcome: 'not_applied', retryable: true, retryAfterS: 1 } as const;
-  throw new StoreError('overloaded', 'writes outpace the disk', details);
+  throw new StoreError('overloaded', 'writes outpace the disk', OVERLOADED);
 }

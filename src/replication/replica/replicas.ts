@@ -76,6 +76,8 @@ export interface ReplicasDeps extends PartitionReplicaDeps {
   readonly dotLogMax?: number | undefined;
   /** The size up to which a key is sent whole to an owner that has missed a delta. */
   readonly smallKeyBytes?: number | undefined;
+  /** The size up to which a key is written again only to drop its context. */
+  readonly strippedBytesMax?: number | undefined;
 }
 
 /** Serves requests about keys from this node's replicas of partitions. Each change is one synchronous step. */

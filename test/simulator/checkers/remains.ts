@@ -1,4 +1,4 @@
-import { type Container, decodeContainer } from '../../../src/core/causality/container.ts';
+import { type Container, decodeContainer, versionBytes } from '../../../src/core/causality/container.ts';
 import { type DotSet, EMPTY_DOTS, runCount, subtract, union } from '../../../src/core/causality/dot-set.ts';
 import type { Sibling } from '../../../src/core/causality/sibling-list.ts';
 import { NO_TIMESTAMP } from '../../../src/core/causality/timestamp.ts';
@@ -17,6 +17,7 @@ import { headOf } from '../../../src/core/versions/version.ts';
 import type { Store } from '../../../src/platform/contracts/ports.ts';
 import { type DueKey, ExpiryIndex } from '../../../src/replication/replica/expiry/expiry-index.ts';
 import { DELTAS, HINTS } from '../../../src/replication/replica/hints/hint-format.ts';
+import { STRIPPED_BYTES_MAX } from '../../../src/replication/replica/partition/stored-contexts.ts';
 import type { Simulation } from '../simulation.ts';
 import { isChurned } from '../workloads/churn.ts';
 import { isTyped } from '../workloads/data-types.ts';
@@ -32,19 +33,21 @@ const AGAIN_MS = 3_600_000;
 
 /**
  * Rule no-resurrection, its second half: once all owners agree, a deleted key costs zero bytes. A store holds the keys
- * that have a value, each without a context, and nothing else; and nothing of partitions that its node does not own.
+ * that have a value, each without a context unless it is large, and nothing else; and nothing of partitions that its
+ * node does not own.
  *
  * What a context covers and no clock of an owner has was lost with the power of the node that minted it, and nobody can
  * tell any more: such a residue stays. What is left over otherwise, for a person; undefined when nothing is.
  */
 export function remains(simulation: Simulation): string | undefined {
+  const { strippedBytesMax = STRIPPED_BYTES_MAX } = simulation.plan.shape;
   for (const partition of partitionsOf(simulation)) {
     const { owners, others } = storesOf(simulation, partition);
     const known = owners.map(({ store }) => store.causalClock(partition)).reduce(union, EMPTY_DOTS);
     for (const { id, store } of owners) {
       const left = store
         .scan(partition, undefined, ALL)
-        .find(({ object }) => object !== undefined && costs(decodeContainer(object), known));
+        .find(({ object }) => object !== undefined && costs(decodeContainer(object), known, strippedBytesMax));
       if (left !== undefined) return `${id} ${left.key}: a context or a key without a value is still stored`;
     }
     for (const { id, store } of others) {
@@ -214,7 +217,8 @@ function checkTombstones(simulation: Simulation): void {
 }
 
 /** Beside its values: a context that some clock has caught up with, or an entry with neither. */
-function costs({ siblings, context }: Container, known: DotSet): boolean {
+function costs({ siblings, context }: Container, known: DotSet, strippedBytesMax: number): boolean {
+  if (versionBytes(siblings) > strippedBytesMax) return false;
   const lost = subtract(context, known);
   // The promise is that space comes back, so the shorter form is right. Clocks with many gaps, as after a restore from
   // too few backups, would cut the residue into more runs than it has.

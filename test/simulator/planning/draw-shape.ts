@@ -13,6 +13,7 @@ export function drawShape(seed: number, features: Features): ClusterShape {
     ...drawHintBytes(seed),
     ...(roll(seed, 9) < 0.5 ? {} : { fullReplyBytes: 0 }),
     indexLimits: drawIndexLimits(seed),
+    ...(roll(seed, 181) < 0.6 ? {} : { strippedBytesMax: Math.floor(40 * roll(seed, 182)) }),
     ...(roll(seed, 16) < 0.7 ? {} : { dotLogMax: 2 + Math.floor(40 * roll(seed, 17)) }),
     ...(roll(seed, 18) < 0.8 ? {} : { remembersWrites: true as const }),
     ...(roll(seed, 73) < 0.7 ? {} : { isCold: true as const }),

@@ -130,6 +130,8 @@ export interface ClusterShape {
   readonly fullReplyBytes?: number;
   /** Of so few writes the nodes remember the keys for each other. */
   readonly dotLogMax?: number;
+  /** Larger keys keep a context that their clock covers. Left out: as in production. */
+  readonly strippedBytesMax?: number;
   /** Default: those of the product. */
   readonly indexLimits?: IndexLimits;
   /** Keys are prefetched, as with more data than memory. */

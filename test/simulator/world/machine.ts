@@ -40,6 +40,7 @@ export interface MachineOptions {
   readonly fullReplyBytes?: number | undefined;
   readonly isCold?: boolean | undefined;
   readonly dotLogMax?: number | undefined;
+  readonly strippedBytesMax?: number | undefined;
   readonly indexLimits?: IndexLimits | undefined;
   readonly remembersWrites: true | undefined;
   readonly retirementMs?: number | undefined;
@@ -316,6 +317,7 @@ export class Machine {
       onFatal: failed,
       fullReplyBytes: this.options.fullReplyBytes,
       dotLogMax: this.options.dotLogMax,
+      strippedBytesMax: this.options.strippedBytesMax,
       indexLimits: this.options.indexLimits,
       protocol,
       retirementMs: this.options.retirementMs,

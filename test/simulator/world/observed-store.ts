@@ -88,6 +88,10 @@ export class ObservedStore implements Store {
     return this.inner.isBehind;
   }
 
+  get hasBacklog(): boolean {
+    return this.inner.hasBacklog;
+  }
+
   get writeRate(): number {
     return this.inner.writeRate;
   }

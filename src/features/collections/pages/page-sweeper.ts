@@ -113,6 +113,8 @@ export class PageSweeper {
     for (const garbage of [...this.garbage.values()]) await this.attempt(garbage.candidate, () => this.delete(garbage));
     for (const scheduled of [...this.scheduled.values()]) {
       const { candidate, dueMs } = scheduled;
+      // A sweep may propose the head again.
+      if (this.deps.store.hasBacklog) break;
       if (dueMs > this.nowMs || this.garbage.has(candidate.key) || this.garbagePages > GARBAGE_PAGES_MAX) continue;
       this.scheduled.delete(candidate.key);
       await this.attempt(candidate, () => this.sweep(scheduled));
@@ -298,7 +300,7 @@ export class PageSweeper {
   }
 
   private async delete({ candidate, names: garbage, readMs }: Garbage): Promise<void> {
-    const { pageStore, acceptorCalls } = this.deps;
+    const { pageStore, acceptorCalls, store, pacer } = this.deps;
     const { partition, key } = candidate;
     const dueMs = readMs + (lacksSpace(this.deps, partition, 'growing') ? FULL_DISK_MS : GRACE_MS);
     if (dueMs > this.nowMs) return;
@@ -309,6 +311,7 @@ export class PageSweeper {
     await this.markHeld(candidate, held);
     const names = garbage.filter((name) => !held.has(name));
     while (names.length > 0) {
+      await pacer.job().awaitStore(store, () => this.task.isStopped);
       this.requireRunning();
       const view = requireView(this.deps);
       const { electorate } = acceptorCalls.votersOf({ partition, key, level: 'quorum' }, 'accept');

@@ -7,6 +7,7 @@ import { decodedObjectKey, type NodeId, type ObjectKey } from '../../../core/ids
 import { sleep } from '../../../platform/contracts/ports.ts';
 import { unpackAs } from '../../../platform/encoding/message-pack.ts';
 import type { RequestHandler } from '../../../platform/rpc/incoming.ts';
+import { BACKLOG_POLL_MS } from '../../../platform/scheduling/pacer.ts';
 import { defineMethod } from '../../../platform/rpc/method.ts';
 import type { CoordinatorDeps } from '../../../replication/coordinator/coordinator-deps.ts';
 import { type ChunkId, ReceiptChunk } from '../paxos/receipt-chunk.ts';
@@ -34,7 +35,7 @@ const WAITING_MAX = 20_000;
 export interface ChunkRepairDeps
   extends Pick<
     CoordinatorDeps,
-    'self' | 'clock' | 'tickBudget' | 'calls' | 'detector' | 'currentView' | 'partitionOf'
+    'self' | 'store' | 'clock' | 'tickBudget' | 'calls' | 'detector' | 'currentView' | 'partitionOf'
   > {
   readonly chunks: ChunkStore;
   readonly archive: Pick<ReceiptArchive, 'missingChunk' | 'extendIndex'>;
@@ -66,14 +67,15 @@ export class ChunkRepair {
   }
 
   private async complete(key: ObjectKey): Promise<void> {
-    const { archive, clock, calls, tickBudget } = this.deps;
+    const { archive, store, clock, calls, tickBudget } = this.deps;
     for (;;) {
       await tickBudget.nextStep();
       if (calls.isStopped) return;
       if (archive.extendIndex(key)) continue;
       const id = archive.missingChunk(key);
       if (id === undefined) return;
-      if (!(await this.fetch(key, id))) return sleep(clock, RETRY_MS);
+      if (store.hasBacklog) await sleep(clock, BACKLOG_POLL_MS);
+      else if (!(await this.fetch(key, id))) return sleep(clock, RETRY_MS);
     }
   }
 

@@ -21,7 +21,7 @@ const GRACE_MS = 30_000;
 export interface ChunkStoreDeps {
   readonly clock: Clock;
   readonly peerClocks: { nowMs(): number };
-  readonly store: Pick<Store, 'meta' | 'metaAfter' | 'applyMeta' | 'hasSpaceFor'>;
+  readonly store: Pick<Store, 'meta' | 'metaAfter' | 'applyMeta' | 'hasSpaceFor' | 'hasBacklog'>;
   readonly logger: Logger;
 }
 
@@ -67,6 +67,7 @@ export class ChunkStore {
   private sweep(): void {
     const { store, peerClocks, logger } = this.deps;
     const end = timePrefix(timestampAt(Math.max(0, peerClocks.nowMs() - RECEIPTS_MS - GRACE_MS)));
+    if (store.hasBacklog) return this.sweeper.runAfter(SWEEP_PAUSE_MS);
     this.sweeper.runAfter(SWEEP_MS);
     try {
       const { keys, resumeAfter } = store.metaAfter(PREFIX, this.sweptThrough, SWEPT_AT_ONCE);

@@ -4,6 +4,7 @@ import { consistencyOf } from '../../../core/cluster/bucket-properties.ts';
 import { bucketOf, type ObjectKey, type Partition } from '../../../core/ids.ts';
 import { acceptedIn } from '../../../core/reduction/linearizable.ts';
 import type { Timer } from '../../../platform/contracts/ports.ts';
+import { BACKLOG_POLL_MS } from '../../../platform/scheduling/pacer.ts';
 import { hasExpired } from '../paxos/linearizable-write.ts';
 import { enqueueRequest, type ProposerDeps } from '../requests/proposers.ts';
 
@@ -59,8 +60,10 @@ export class LinearizableExpiry {
   }
 
   private startBatch(): void {
-    this.timer = undefined;
-    this.startedMs = this.deps.clock.monotonicMs();
+    const { store, clock } = this.deps;
+    this.timer = store.hasBacklog ? clock.after(BACKLOG_POLL_MS, () => this.startBatch()) : undefined;
+    if (this.timer !== undefined) return;
+    this.startedMs = clock.monotonicMs();
     this.inFlight = Math.min(ROUNDS_MAX, this.waiting.size);
     let left = this.inFlight;
     for (const [key, partition] of this.waiting) {

@@ -62,7 +62,7 @@ export class PromiseResolver {
       const isFulfilled = compareBallots(this.promises.of(partition, key), ballotOf(accepted)) <= 0;
       if (isFulfilled || !view.owns(self, partition)) this.promises.discard(partition, key);
       // The read needs all owners: a majority could agree without this node, whose promise would then remain.
-      else this.readFromAll(key);
+      else if (!this.deps.store.hasBacklog) this.readFromAll(key);
     }
   }
 

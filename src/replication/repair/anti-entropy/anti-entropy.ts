@@ -260,11 +260,11 @@ export class AntiEntropy {
   }
 
   /**
-   * A full comparison leaves a context with every key that it merges, and each is written once more without it. So this
-   * runs in steps, and waits until the pull is complete: before that, the clock covers none.
+   * A full comparison leaves a context with every key that it merges, and each small one is written once more without it.
+   * So this runs in steps, and waits until the pull is complete: before that, the clock covers none.
    */
   private async strip(partition: Partition, endMs: number): Promise<void> {
-    const { replicas, pacer, clock, store } = this.deps;
+    const { replicas, pacer, clock } = this.deps;
     if (replicas.of(partition).sync.pull !== undefined) return;
     const job = pacer.job(STRIP_PACE);
     for (let keys = STRIPPED_PER_STEP; !this.task.isStopped; keys += STRIPPED_PER_STEP) {
@@ -272,7 +272,7 @@ export class AntiEntropy {
       const { count } = contexts;
       const hasMore = contexts.strip(STRIPPED_PER_STEP) >= STRIPPED_PER_STEP && keys < STRIPPED_PER_ROUND;
       const makesProgress = contexts.count > 0 && contexts.count < count;
-      if (!hasMore && !(makesProgress && clock.monotonicMs() < endMs && !store.isBehind)) return;
+      if (!hasMore && !(makesProgress && clock.monotonicMs() < endMs)) return;
       await job.rest();
     }
   }

@@ -104,8 +104,11 @@ export class ContentRepair {
   /** Returns false if interrupted. `first`: the peer's first page, with the clock that both had then. */
   private async repairAll(first: CompareReply, changed: ReadonlySet<ObjectKey>): Promise<boolean> {
     let page: CompareReply | undefined = first;
-    const job = this.deps.pacer.job();
+    const { pacer, store, calls } = this.deps;
+    const job = pacer.job();
     for (let step = 0; step < STEPS_MAX; step++) {
+      await job.awaitStore(store, () => calls.isStopped);
+      if (calls.isStopped) return false;
       if (page === undefined || page.runId !== first.runId || changed.size > CHANGED_MAX) return false;
       // This node has dropped its replica meanwhile, as a former owner.
       if (this.deps.replicas.of(this.partition) !== this.replica) return false;
@@ -114,7 +117,7 @@ export class ContentRepair {
       if (page.isLast) return true;
       const last = page.keys.at(-1)?.key;
       if (last === undefined) return false;
-      await job.rest(this.throttle.pauseAfter(page.keys, this.deps.calls));
+      await job.rest(this.throttle.pauseAfter(page.keys, calls));
       page = await this.requestPage(last);
     }
     return false;

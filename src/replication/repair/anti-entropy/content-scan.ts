@@ -162,10 +162,11 @@ export class ContentScan {
       const found = store.scan(partition, pass.lastKey, keys, STEP_BYTES);
       for (const { key, object } of found) pass.isIntact = this.note(partition, key, object) && pass.isIntact;
       for (const { key, object } of found) pass.recount?.add(key, object);
-      for (const one of found) this.purgeIfObsolete(partition, one);
+      const hasPurged = found.filter((one) => this.purgeIfObsolete(partition, one)).length > 0;
       pass.lastKey = found.at(-1)?.key ?? pass.lastKey;
       if (isLastPage(store, partition, found, keys) && this.verifyNext(pass)) break;
       await job.rest(0, readAhead());
+      if (hasPurged) await job.awaitStore(store, () => this.isStopped);
       if (this.isStopped) {
         replicas.of(partition).content.abortScan();
         return true;
@@ -196,13 +197,14 @@ export class ContentScan {
     }
   }
 
-  /** Deletes values that a restore has brought back into a linearizable bucket. */
-  private purgeIfObsolete(partition: Partition, { key, object }: StoredObject): void {
+  /** Deletes values that a restore has brought back into a linearizable bucket. Returns whether it has. */
+  private purgeIfObsolete(partition: Partition, { key, object }: StoredObject): boolean {
     const { currentView, servingState, replicas } = this.deps;
     const state = servingState.actor === undefined ? undefined : currentView()?.state;
-    if (state === undefined || object === undefined || consistencyOf(state, bucketOf(key)) !== 'linearizable') return;
-    if (predateBucket(state, key, tryDecode(() => decodeContainer(object))?.siblings ?? []))
-      replicas.of(partition).purge(key);
+    if (state === undefined || object === undefined || consistencyOf(state, bucketOf(key)) !== 'linearizable') return false;
+    if (!predateBucket(state, key, tryDecode(() => decodeContainer(object))?.siblings ?? [])) return false;
+    replicas.of(partition).purge(key);
+    return true;
   }
 
   /** Returns false for a damaged record, which must not hide those after it. */

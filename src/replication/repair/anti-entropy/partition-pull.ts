@@ -110,6 +110,8 @@ export class PartitionPull implements Pull {
   }
 
   private async pullMissing(): Promise<void> {
+    // Most pulls take one reply, so the pauses between replies would not hold them back.
+    await this.awaitStore();
     const runsBefore = runCount(this.storedClock);
     for (let step = 0; step < STEPS_MAX && !this.waitsForSpace; step++) {
       const reply = await this.requestMissing();
@@ -316,15 +318,19 @@ export class PartitionPull implements Pull {
     }
   }
 
-  /** Also waits until the disk has caught up: a pull must not cause writes to be rejected. */
   private async pause(keys: readonly Pick<ReceivedKey, 'bytes'>[]): Promise<void> {
+    await this.job.rest(this.throttle.pauseAfter(keys, this.deps.calls));
+    await this.awaitStore();
+  }
+
+  private async awaitStore(): Promise<void> {
     const { calls, clock, store } = this.deps;
     const begunMs = clock.monotonicMs();
-    do {
-      await this.job.rest(this.throttle.pauseAfter(keys, calls));
+    await this.job.awaitStore(store, () => {
       // Other owners may be waiting for this node's clock.
       if (clock.monotonicMs() - begunMs > PULL_CALL_MS) this.replica.deferredDots.release();
-    } while (store.isBehind && !calls.isStopped);
+      return calls.isStopped;
+    });
   }
 }
 

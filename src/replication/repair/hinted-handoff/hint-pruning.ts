@@ -25,7 +25,8 @@ export class HintPruning {
 
   /** Begins a round, unless one is running. */
   prune(view: MembershipView): void {
-    const due = this.isRunning ? [] : this.deps.hints.takeDueForPruning(HINTS_MAX, BYTES_MAX);
+    const { store, hints } = this.deps;
+    const due = this.isRunning || store.hasBacklog ? [] : hints.takeDueForPruning(HINTS_MAX, BYTES_MAX);
     if (due.length === 0) return;
     this.isRunning = true;
     void this.pruneAll(view, due).finally(() => {

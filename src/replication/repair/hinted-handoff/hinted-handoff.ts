@@ -133,7 +133,8 @@ export class HintedHandoff {
 
   private deliverMore(number: MemberNumber, target: Target): void {
     if (this.task.isStopped || !target.isAvailable || this.deps.clock.monotonicMs() < target.notBeforeMs) return;
-    const { calls, hints } = this.deps;
+    const { calls, hints, store } = this.deps;
+    if (store.hasBacklog) return;
     this.inFlightMax = nextInFlightMax(this.inFlightMax, calls.stats().pending - this.inFlight + calls.serving);
     if (this.inFlight >= this.inFlightMax) return;
     this.job.beginStep();

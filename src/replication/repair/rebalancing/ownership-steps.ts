@@ -145,9 +145,9 @@ export class OwnershipSteps {
     const replica = replicas.of(partition);
     const job = this.deps.pacer.job(PACE);
     for (;;) {
+      if (store.hasBacklog) return false;
       if (!replica.discardNext(KEYS_PER_STEP)) return true;
-      do await job.rest();
-      while (store.isBehind && !this.isStopped);
+      await job.rest();
       if (this.isStopped || clock.monotonicMs() >= endMs) return false;
     }
   }

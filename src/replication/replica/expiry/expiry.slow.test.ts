@@ -20,6 +20,7 @@ const IDLE_NODE = {
   retained: { countNext: () => false, update: () => ({ bytes: 0, expiredBytes: 0 }), release: () => {} },
   confirmView: (done: (isConfirmed: boolean) => void) => done(true),
   receiptLimits: { enforce: () => undefined },
+  store: { hasBacklog: false },
   hints: { hintsOf: () => [], reduce: () => {} },
 };
 

@@ -3,7 +3,7 @@ import type { ObjectKey, Partition } from '../../../core/ids.ts';
 import { withoutExpired } from '../../../core/reduction/reduction.ts';
 import { type IsStable, LWW_FOREVER } from '../../../core/versions/kind.ts';
 import { tryStore } from '../../../platform/contracts/errors.ts';
-import type { Clock } from '../../../platform/contracts/ports.ts';
+import type { Clock, Store } from '../../../platform/contracts/ports.ts';
 import type { PacedJob, Pacer } from '../../../platform/scheduling/pacer.ts';
 import { PeriodicTask } from '../../../platform/scheduling/periodic-task.ts';
 import { SKEW_MS_MAX } from '../../membership/failure-detection/peer-clocks.ts';
@@ -31,6 +31,7 @@ export interface ExpiryDeps {
   /** Updates the bucket settings in the view, by a read of the metadata that a majority confirms. */
   readonly confirmView: (done: (isConfirmed: boolean) => void) => void;
   readonly receiptLimits: Pick<ReceiptLimits, 'enforce'>;
+  readonly store: Pick<Store, 'hasBacklog'>;
   readonly pacer: Pacer;
   readonly clock: Pick<Clock, 'after' | 'monotonicMs'>;
   /** The wall clock that most nodes agree on. Undefined while this node's disagrees: then nothing expires here. */
@@ -151,6 +152,7 @@ export class Expiry {
   /** Returns true if more than `keysMax` keys may be due. */
   private poll(keysMax: number): boolean {
     this.deps.lateExpiry?.poll();
+    if (this.deps.store.hasBacklog) return true;
     // Counting drops nothing, so it need not wait until this node trusts its time.
     const isCounting = this.deps.retained.countNext(keysMax);
     const nowMs = this.deps.nowMs();
@@ -247,7 +249,9 @@ export class Expiry {
   }
 
   private drop({ partition, key }: DueKey, nowMs: number, conditions: Conditions): Omit<Dropped, 'isChanged'> {
-    const { replicas, receiptLimits } = this.deps;
+    const { replicas, receiptLimits, store } = this.deps;
+    // What is left of each key is written again, so one batch of large keys could fill the memtable.
+    if (store.hasBacklog) return { blockedSinceMs: nowMs, hasValue: true };
     const { isStable } = conditions;
     try {
       const { isChanged, blockedSinceMs, hasValue } = replicas.of(partition).dropExpired(key, nowMs, conditions);

@@ -137,12 +137,14 @@ export function replicateLocally(
 const HINT_DELIVERY = 1;
 const WRITE_BACK = 2;
 const DELTA = 16;
+const CAN_WAIT = 32;
 
 export function writeReplicateRequest(out: ByteWriter, request: ReplicateRequest): void {
   writeAddress(out, request);
   out.u8(
     (request.isHintDelivery === true ? HINT_DELIVERY : 0) |
       (request.writeBack === true ? WRITE_BACK : 0) |
+      (request.canWait === true ? CAN_WAIT : 0) |
       (request.deltaClock === undefined ? 0 : DELTA),
   );
   if (request.deltaClock !== undefined) writeDotSet(out, request.deltaClock);
@@ -154,7 +156,7 @@ export function writeReplicateRequest(out: ByteWriter, request: ReplicateRequest
 export function readReplicateRequest(source: ByteReader): ReplicateRequest {
   const { epoch, partition, key } = readAddress(source);
   const flags = source.u8();
-  if ((flags & ~(HINT_DELIVERY | WRITE_BACK | DELTA)) !== 0) throw new DecodeError('an unknown flag');
+  if ((flags & ~(HINT_DELIVERY | WRITE_BACK | DELTA | CAN_WAIT)) !== 0) throw new DecodeError('an unknown flag');
   const deltaClock = (flags & DELTA) === 0 ? undefined : readDotSet(source);
   const count = source.count('dots');
   // Nearly all requests have one dot. An array literal allocates one slot, where `push` would reserve 17.
@@ -164,5 +166,5 @@ export function readReplicateRequest(source: ByteReader): ReplicateRequest {
   source.end();
   // No spread: it takes microseconds, and this runs for every write.
   const [isHintDelivery, writeBack] = [(flags & HINT_DELIVERY) !== 0, (flags & WRITE_BACK) !== 0];
-  return { epoch, partition, key, dots, container, isHintDelivery, writeBack, deltaClock };
+  return { epoch, partition, key, dots, container, isHintDelivery, writeBack, canWait: (flags & CAN_WAIT) !== 0, deltaClock };
 }

@@ -69,6 +69,8 @@ export interface SharedParts {
 
 export interface PartitionReplicaDeps extends ReplicaSyncDeps, KeyFactsDeps {
   readonly hashOf: SiblingHash;
+  /** See {@link StoredContexts}. */
+  readonly strippedBytesMax?: number | undefined;
   readonly observer?: ReplicaObserver;
   readonly onUnsentDelete?: (partition: Partition, key: ObjectKey) => void;
   /** Must be called when this process turns out to have lost a write of its own. */
@@ -279,7 +281,8 @@ export class PartitionReplica implements ReplicaKeys {
 
   /** Drops or deletes the losing siblings that could not go when they were stored. False if some must still stay. */
   dropLosers(): boolean {
-    for (const key of this.undecided.list()) if (!tryStore(() => this.resolveUndecided(key))) return false;
+    for (const key of this.undecided.list())
+      if (this.deps.store.hasBacklog || !tryStore(() => this.resolveUndecided(key))) return false;
     return true;
   }
 

@@ -1,4 +1,4 @@
-import { type Container, strip } from '../../../core/causality/container.ts';
+import { type Container, strip, versionBytes } from '../../../core/causality/container.ts';
 import { isSubset, union } from '../../../core/causality/dot-set.ts';
 import type { NodeId, ObjectKey } from '../../../core/ids.ts';
 import { pendingChange } from '../../../core/reduction/reconcile.ts';
@@ -12,10 +12,13 @@ const CONTEXT_PIN_MS = 10_000;
 /** A partition lists at most its share of the dot logs' limit: 1,024 keys by default. */
 const USUAL_PARTITIONS = 256;
 const SWEPT_BYTES = 1 << 20;
+/** A context takes some dozen bytes. Beside more than a page of values, that is not worth a rewrite. */
+export const STRIPPED_BYTES_MAX = 4096;
 
 interface StoredContextsDeps {
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  readonly store: Pick<Store, 'scan'>;
+  readonly store: Pick<Store, 'scan' | 'hasBacklog'>;
+  readonly strippedBytesMax?: number | undefined;
   readonly dotLogs: Pick<DotLogs, 'slotsMax'>;
 }
 
@@ -28,6 +31,9 @@ interface Sweep {
 /**
  * The keys of a replica that are stored with a context, because the causal clock lacks some of its dots: the
  * non-stripped keys of DottedDB. Once the clock has caught up, they are written again without it.
+ *
+ * A large key is not: it keeps its context until its next change, and only stops being counted. A stored key means its
+ * context together with the clock, so a context that the clock covers changes nothing.
  *
  * A full comparison leaves a context with every key. So only some are listed in memory, and a sweep finds the others.
  */
@@ -51,16 +57,27 @@ export class StoredContexts {
   }
 
   /** Call it with each container that is stored or scanned. */
-  note(key: ObjectKey, { context }: Container): void {
-    if (context.length === 0) this.keys?.delete(key);
+  note(key: ObjectKey, stored: Container): void {
+    if (this.isSettled(stored)) this.keys?.delete(key);
     else if ((this.keys?.size ?? 0) < this.deps.dotLogs.slotsMax / USUAL_PARTITIONS)
       this.keys = (this.keys ?? new Set<ObjectKey>()).add(key);
     else if (!this.keys?.has(key)) this.unlisted++;
   }
 
-  /** Strips up to `limit` listed keys and as many others, round-robin. Returns how many it checked. */
+  private isSettled(stored: Container): boolean {
+    return stored.context.length === 0 || (this.isLarge(stored) && isSubset(stored.context, this.replica.causalClock));
+  }
+
+  private isLarge({ siblings }: Container): boolean {
+    return versionBytes(siblings) > (this.deps.strippedBytesMax ?? STRIPPED_BYTES_MAX);
+  }
+
+  /**
+   * Strips up to `limit` listed keys and as many others, round-robin, unless the store has a backlog. Returns how many
+   * it checked.
+   */
   strip(limit: number): number {
-    if (this.arePinned) return 0;
+    if (this.arePinned || this.deps.store.hasBacklog) return 0;
     const listed = [...(this.keys ?? [])].slice(0, limit);
     for (const key of listed) this.stripKey(key);
     return listed.length + this.sweepNext(limit);
@@ -90,7 +107,7 @@ export class StoredContexts {
     const stored = replica.container(key);
     if (stored.context.length === 0) return false;
     const stripped = strip(stored, replica.causalClock);
-    if (stripped.context === stored.context) this.note(key, stored);
+    if (stripped.context === stored.context || this.isLarge(stored)) this.note(key, stored);
     else replica.commit(key, stored, pendingChange(stripped));
     return true;
   }

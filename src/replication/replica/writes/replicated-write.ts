@@ -10,6 +10,8 @@ export interface ReplicateRequest extends KeyAddress {
   readonly isHintDelivery?: boolean;
   /** A read waits for this repair, so even a full disk accepts it. Otherwise the key could not be read. */
   readonly writeBack?: boolean;
+  /** A read repair that no read waits for. Like a hint, it yields to clients (rule clients-first). */
+  readonly canWait?: boolean;
   readonly dots: readonly Dot[];
   readonly container: Container;
   /**
