@@ -377,6 +377,8 @@ export interface CatchUpView {
     /** The other owners with which this node still has to exchange data. */
     readonly waitsFor: readonly NodeId[];
   }[];
+  /** Those of these owners that must first repair damaged records, and the unreachable members that they need for it. */
+  readonly repairs?: readonly { readonly node: NodeId; readonly waitsFor: readonly NodeId[] }[];
   /** Owners that an operator has told this node not to wait for, in a partition or for a damaged record. */
   readonly excepted: readonly NodeId[];
 }

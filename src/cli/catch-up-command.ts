@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import type { CatchUpView } from '../admin/api.ts';
 import { ClientError } from '../client/client-error.ts';
 import { nodesNamed } from '../core/cluster/processes.ts';
+import { formatList } from '../core/lists.ts';
 import { EXIT, type ExitWith } from './exit-codes.ts';
 import { clientOf, remote, show, type UrlOptions } from './remote-command.ts';
 import { type TargetNode, targetNodes } from './target-nodes.ts';
@@ -50,9 +51,16 @@ async function stopWaiting(nodes: readonly TargetNode[], name: string): Promise<
   if (!isAccepted) throw rejections[0];
 }
 
-function describe({ node, partitions, excepted }: CatchUpView): string {
+function describe({ node, partitions, repairs = [], excepted }: CatchUpView): string {
   if (partitions.length === 0) return `${node} serves all its partitions\n`;
   const rows = partitions.map(({ partition, waitsFor }) => [partition, waitsFor.join(' ')]);
   const facts = table([['excepted', excepted.join(' ') || 'nobody']]);
-  return `${node} catches up\n${facts}\n${table([['PARTITION', 'WAITS FOR'], ...rows])}`;
+  return `${node} catches up\n${facts}\n${table([['PARTITION', 'WAITS FOR'], ...rows])}${repairs.map(adviceOn).join('')}`;
+}
+
+function adviceOn({ node, waitsFor }: NonNullable<CatchUpView['repairs']>[number]): string {
+  const advice = waitsFor.map(
+    (id) => `Start ${id}. If it is lost for good, replace it: \`quorate replace --dead ${id} --with ID\`\n`,
+  );
+  return `\n${node} must first repair damaged records, and waits for ${formatList(waitsFor)}, which may have copies of them.\n${advice.join('')}`;
 }

@@ -22,6 +22,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
   const base: NodeBase = createMembershipLayer(config, self, ports, {
     examine: (state) => replica.recovery.examine(state),
     hasHints: () => !replica.hints.isEmpty,
+    repairAwaitsMembers: () => replica.recovery.awaitsMembers,
     seesQuorums: () => api.seesQuorums,
     onView() {
       repair.antiEntropy.viewChanged();

@@ -67,9 +67,12 @@ type JudgedMember = SeenMember & {
   readonly misconfiguration: string | undefined;
   /** The metadata group has the majority that a replacement needs. */
   readonly canReplace: boolean;
+  readonly all: readonly SeenMember[];
 };
 
 const WITHOUT_MAJORITY = 'Use `quorate recover` only if at least half of the voting nodes are lost for good';
+
+const REPLACE_EACH = 'Replace each one that is lost for good: `quorate replace --dead ID --with ID`';
 
 const ifLost = (id: NodeId, { canReplace }: JudgedMember): string =>
   canReplace ? `If it is lost for good, replace it: \`quorate replace --dead ${id} --with ID\`` : WITHOUT_MAJORITY;
@@ -161,10 +164,22 @@ const MEMBERS: ProblemKinds<JudgedMember> = {
       ),
     action: (id) => `Synchronise the clock of ${id} (NTP)`,
   },
+  'repair-waits': {
+    applies: (one) => repairWaitsFor(one, one.all).length > 0,
+    problem: (id, one) =>
+      `the repair of damaged records on ${id} waits for ${formatList(repairWaitsFor(one, one.all))}`,
+    effect: (requests, id) => joinEffects(requests, `no node can finish copying their partitions from ${id}`),
+    action: (_, one) => {
+      const [first, ...others] = repairWaitsFor(one, one.all);
+      return first !== undefined && others.length === 0
+        ? `Start ${first}, which may have copies of them. ${ifLost(first, one)}`
+        : `Start them: each may have copies of the records. ${one.canReplace ? REPLACE_EACH : WITHOUT_MAJORITY}`;
+    },
+  },
   'catching-up': {
     applies: ({ isUp, condition }) => isUp && condition.isCatchingUp === true,
     problem: (id) => `${id} ${CATCHING_UP}`,
-    action: () => 'Wait. If it takes minutes, start the owners that `quorate catch-up` names',
+    action: () => 'Wait. If it takes minutes, start the nodes that `quorate catch-up` names',
   },
 };
 
@@ -258,7 +273,8 @@ export function findingsOf({ node, membership, members }: HealthContext): Findin
 export function memberProblems(context: HealthContext, view: MembershipView): readonly Problem[] {
   const findings = findingsOf(context);
   const canReplace = hasMajority(context);
-  const judged = remainingOf(context.members).map((one) => {
+  const all = remainingOf(context.members);
+  const judged = all.map((one) => {
     const isDown = one.seen === 'down' && one.neededRelease === undefined;
     const misconfiguration = isDown ? context.membership.misconfigurationOf(one.member.id) : undefined;
     return {
@@ -266,6 +282,7 @@ export function memberProblems(context: HealthContext, view: MembershipView): re
       isExplained: misconfiguration !== undefined || findings.explains(one),
       misconfiguration,
       canReplace,
+      all,
     };
   });
   // A member that is known to run shows that its zone and its machine are not lost.
@@ -294,6 +311,12 @@ function hasMajority({ node, membership, members }: HealthContext): boolean {
   return voters.filter((id) => up.includes(id)).length > voters.length / 2;
 }
 
+/** The unreachable members for which the member's repair of damaged records waits. Even a non-owner may have hints. */
+export function repairWaitsFor({ isUp, condition }: SeenMember, all: readonly SeenMember[]): readonly NodeId[] {
+  if (!isUp || condition.repairAwaitsMembers !== true) return [];
+  return all.filter((one) => !one.isUp && one.member.state !== 'down').map(({ member }) => member.id);
+}
+
 const remainingOf = (members: SeenMembers): readonly SeenMember[] =>
   members.all().filter(({ member }) => member.state !== 'down');
 
@@ -304,12 +327,11 @@ const hasServed = ({ member, neededRelease, hasLostFolder }: SeenMember): boolea
 /** Several unreachable nodes are one problem, because requests fail for their joint absence. */
 function unreachableProblem(down: readonly SeenMember[], canReplace: boolean, view: MembershipView): Problem {
   const ids = down.map(({ member }) => member.id);
-  const replace = 'Replace each one that is lost for good: `quorate replace --dead ID --with ID`';
   return {
     ids,
     problem: `${formatList(ids)} are unreachable`,
     effect: (requests) => withTransfers(requests, ids, view),
-    action: `Start them again, or repair the link to them. ${canReplace ? replace : WITHOUT_MAJORITY}`,
+    action: `Start them again, or repair the link to them. ${canReplace ? REPLACE_EACH : WITHOUT_MAJORITY}`,
   };
 }
 

@@ -9,7 +9,7 @@ import type { MembershipView } from '../../replication/membership/membership-vie
 import { CATCHING_UP, NO_INCARNATION } from '../../replication/membership/serving-state.ts';
 import type { CatchUpView, DrainView, HintsView } from '../api.ts';
 import { hasQuorum } from '../seen-members.ts';
-import { type HealthContext, problemTexts } from './problems.ts';
+import { type HealthContext, problemTexts, repairWaitsFor } from './problems.ts';
 import { type BrokenLink, costsOfStop } from './stop-costs.ts';
 
 const DRAINING = 'the node is draining';
@@ -135,7 +135,12 @@ export class Readiness {
     const numbers = new Set([...catchUp.excepted, ...node.replicas.damaged.excepted]);
     // Some may have been removed from the cluster.
     const excepted = view.state.members.filter(({ number }) => numbers.has(number)).map(({ id }) => id);
-    return { node: self, partitions, excepted };
+    const all = this.context.members.all();
+    const repairs = all
+      .filter(({ member }) => partitions.some(({ waitsFor }) => waitsFor.includes(member.id)))
+      .map((owner) => ({ node: owner.member.id, waitsFor: repairWaitsFor(owner, all) }))
+      .filter(({ waitsFor }) => waitsFor.length > 0);
+    return { node: self, partitions, ...(repairs.length > 0 && { repairs }), excepted };
   }
 
   /** Stops waiting for an owner that will never come back. Errors: bad-body, conflict. */

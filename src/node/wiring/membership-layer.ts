@@ -10,7 +10,10 @@ import type { NodePorts } from './node-ports.ts';
 export type NodeBase = ReturnType<typeof createMembershipLayer>;
 
 type Hooks = Required<
-  Pick<ConstructorParameters<typeof Membership>[0], 'examine' | 'hasHints' | 'seesQuorums' | 'onView'>
+  Pick<
+    ConstructorParameters<typeof Membership>[0],
+    'examine' | 'hasHints' | 'repairAwaitsMembers' | 'seesQuorums' | 'onView'
+  >
 >;
 
 /**

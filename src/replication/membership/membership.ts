@@ -273,13 +273,14 @@ export class Membership {
   }
 
   get condition(): Condition {
-    const { store, hasHints } = this.options;
+    const { store, hasHints, repairAwaitsMembers } = this.options;
     return {
       mayCoordinate: this.servingState.mayCoordinate && !this.isDraining,
       isStalled: store.stalled,
       isFull: !store.hasSpaceFor(1),
       movesLackSpace: !store.hasSpaceFor(1, 'moving'),
       hasHints: hasHints(),
+      repairAwaitsMembers: repairAwaitsMembers(),
       isCatchingUp: !this.catchUp.isDone,
       awaitsIncarnation: !this.servingState.mayRead,
       lacksQuorums: !this.hasSeenQuorums,

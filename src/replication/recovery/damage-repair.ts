@@ -100,6 +100,8 @@ export class DamageRepair {
     const again = await this.queryAll(owners, askOwner);
     const all = [ownHints, ...hints, ...again];
     if (all.includes('silent')) return waitForSilent(damaged);
+    // A node that cannot read its hint of this key may have the missing write, however long that lasts.
+    if ([ownHints, ...hints].includes('unreadable') && !covers(all, lost)) return waitForSilent(damaged);
     if (!covers(all, lost) && !this.isOverdue(damaged)) return undefined;
     const copies = copiesIn(all);
     // Without another replica or a hint, the record stays an error, never absent (rule loss-is-noticed), unless the

@@ -1,3 +1,4 @@
+import { backoffMs } from '../../core/backoff.ts';
 import { ByteWriter, tryDecode } from '../../core/bytes.ts';
 import { type DotSet, EMPTY_DOTS, isSubset, union } from '../../core/causality/dot-set.ts';
 import type { NodeId, ObjectKey, Partition } from '../../core/ids.ts';
@@ -29,13 +30,17 @@ export interface LostKeySearchDeps
 export const LOST_FOR_GOOD = 'the disk has lost records that no other owner has: they count as deleted';
 export const SEARCH_WAITS = 'the repair of lost records waits for members that may have them as hints';
 
-/** The pause between two searches of a partition. */
-const RETRY_MS = 5000;
+/** The pause between two searches of a partition. It grows while they only find that the same members are down. */
+const RETRY = { firstMs: 5000, maxMs: 3_600_000 };
 /** No further partition is searched after this time, so that syncs go on. */
 const TIME_SLICE_MS = 1000;
 
 interface Search {
-  dueMs: number;
+  endedMs: number;
+  /** What the last search depended on: the members that were down, the owners, and the number of lost records. */
+  obstacle: string;
+  /** How many searches in a row have asked all other nodes in vain, with this obstacle. */
+  futile: number;
   /** Whether the other owners were found to lack both the keys and some writes that this node has. */
   needsHints: boolean;
   /** The members that did not reply to the last search of hints, as they were logged. */
@@ -44,7 +49,25 @@ interface Search {
   incompleteSinceMs: number | undefined;
 }
 
-const NEW_SEARCH: Readonly<Search> = { dueMs: 0, needsHints: false, awaited: '', incompleteSinceMs: undefined };
+const NEW_SEARCH: Readonly<Search> = {
+  endedMs: Number.NEGATIVE_INFINITY,
+  obstacle: '',
+  futile: 0,
+  needsHints: false,
+  awaited: '',
+  incompleteSinceMs: undefined,
+};
+
+/** The members that are unreachable, and were not declared lost. Each may have a copy of any record, as a hint. */
+export function awaitedMembers(
+  { self, replicas, clock, detector }: Pick<LostKeySearchDeps, 'self' | 'replicas' | 'clock' | 'detector'>,
+  { state }: MembershipView,
+): readonly NodeId[] {
+  return state.members
+    .filter(({ id }) => id !== self && !detector.isUp(id, clock.monotonicMs()))
+    .filter((member) => !replicas.damaged.isDeclaredLost(member))
+    .map(({ id }) => id);
+}
 
 /**
  * Finds the keys of records that this node's disk has lost (rule loss-is-noticed). The store knows only their
@@ -59,6 +82,8 @@ export class LostKeySearch {
   private readonly searches = new Map<Partition, Search>();
   /** As of the last run. Undefined before the first. */
   private held: readonly Partition[] | undefined;
+  /** Requests to nodes that are up, which have brought no answer. */
+  private failedCalls = 0;
 
   constructor(private readonly deps: LostKeySearchDeps) {}
 
@@ -69,15 +94,21 @@ export class LostKeySearch {
     for (const partition of this.searches.keys()) if (!byPartition.has(partition)) this.searches.delete(partition);
     const endMs = clock.monotonicMs() + TIME_SLICE_MS;
     // Least recently searched first, so that a search that waits for a member does not block the others.
-    const dueMsOf = (partition: Partition): number => this.searches.get(partition)?.dueMs ?? 0;
-    for (const partition of [...byPartition.keys()].sort((a, b) => dueMsOf(a) - dueMsOf(b))) {
+    const endedMsOf = (partition: Partition): number => this.searches.get(partition)?.endedMs ?? 0;
+    for (const partition of [...byPartition.keys()].sort((a, b) => endedMsOf(a) - endedMsOf(b))) {
       const view = currentView();
       if (view === undefined || isStopped() || clock.monotonicMs() >= endMs) return;
       const search = this.searches.get(partition) ?? { ...NEW_SEARCH };
       this.searches.set(partition, search);
-      if (clock.monotonicMs() < search.dueMs) continue;
+      const awaited = awaitedMembers(this.deps, view);
+      const obstacle = `${awaited} ${view.since(partition)} ${byPartition.get(partition)?.size}`;
+      if (obstacle !== search.obstacle) search.futile = 0;
+      if (clock.monotonicMs() < search.endedMs + backoffMs(RETRY, search.futile)) continue;
+      const failedCalls = this.failedCalls;
       await this.search(view, partition, search);
-      search.dueMs = clock.monotonicMs() + RETRY_MS;
+      search.futile = awaited.length > 0 && this.failedCalls === failedCalls ? search.futile + 1 : 0;
+      search.obstacle = obstacle;
+      search.endedMs = clock.monotonicMs();
     }
   }
 
@@ -128,7 +159,7 @@ export class LostKeySearch {
     search.needsHints = true;
     const nowMs = clock.monotonicMs();
     search.incompleteSinceMs = areHintsSearched ? (search.incompleteSinceMs ?? nowMs) : undefined;
-    // A hint may be unreadable for a while.
+    // A disk error may hide a record for a while.
     if (nowMs - (search.incompleteSinceMs ?? nowMs) >= UNREADABLE_MS) this.forget(partition, unnamed);
   }
 
@@ -139,19 +170,18 @@ export class LostKeySearch {
     unnamed: Set<Fingerprint>,
     search: Search,
   ): Promise<boolean> {
-    const { self, replicas, clock, detector, logger, isStopped } = this.deps;
-    const waitsFor: NodeId[] = [];
-    for (const member of view.state.members) {
-      if (member.id !== self && !detector.isUp(member.id, clock.monotonicMs())) {
-        if (!replicas.damaged.isDeclaredLost(member)) waitsFor.push(member.id);
-        continue;
-      }
+    const { self, clock, detector, logger, isStopped } = this.deps;
+    const waitsFor = [...awaitedMembers(this.deps, view)];
+    // Both at the same moment: a member that goes down later must fail its request, and not be skipped.
+    const reachable = view.state.members.filter(({ id }) => id === self || detector.isUp(id, clock.monotonicMs()));
+    for (const member of reachable) {
       const all = [...unnamed];
       for (let from = 0; from < all.length; from += FINGERPRINTS_MAX) {
         const fingerprints = new Set(all.slice(from, from + FINGERPRINTS_MAX));
         const keys = await this.hintedKeysAt(member.id, { partition, fingerprints });
         if (isStopped()) return false;
         if (keys === undefined) {
+          this.failedCalls++;
           waitsFor.push(member.id);
           break;
         }
@@ -193,6 +223,7 @@ export class LostKeySearch {
       writeCompareRequest(out, { epoch, partition, after, mode: 'keys only' });
       const outcome = await calls.request(owner, COMPARE, out.view(), PULL_CALL_MS);
       const page = outcome.kind === 'reply' ? tryDecode(() => readCompareReply(outcome.body)) : undefined;
+      if (page === undefined) this.failedCalls++;
       if (page === undefined || isStopped()) return undefined;
       job.beginStep();
       causalClock ??= page.causalClock;

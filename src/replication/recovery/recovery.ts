@@ -3,7 +3,7 @@ import type { Partition } from '../../core/ids.ts';
 import type { Calls } from '../../platform/rpc/calls.ts';
 import { DamageRepair, type DamageRepairDeps } from './damage-repair.ts';
 import { examineFolder, type FolderDeps } from './examine-folder.ts';
-import { LostKeySearch, type LostKeySearchDeps } from './lost-key-search.ts';
+import { awaitedMembers, LostKeySearch, type LostKeySearchDeps } from './lost-key-search.ts';
 import { PreviousIncarnations, pruneRetired, RetiredHints } from './previous-incarnations.ts';
 import {
   RETIREMENT,
@@ -50,6 +50,13 @@ export class Recovery {
   /** Messages rejected since the start because they brought a write of a previous incarnation. */
   get rejected(): number {
     return this.previous.rejected;
+  }
+
+  /** Whether records are damaged or lost, while a member that may have copies of them is unreachable. */
+  get awaitsMembers(): boolean {
+    const { replicas, currentView } = this.deps;
+    const view = currentView();
+    return replicas.damaged.count > 0 && view !== undefined && awaitedMembers(this.deps, view).length > 0;
   }
 
   get clockEntries(): number {

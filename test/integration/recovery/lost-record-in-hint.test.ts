@@ -4,6 +4,8 @@ import { UNREADABLE_MS } from '../../../src/replication/recovery/damage-repair.t
 import { LOST_FOR_GOOD, SEARCH_WAITS } from '../../../src/replication/recovery/lost-key-search.ts';
 import { metaBounds, metaStateKey, objectStateKey } from '../../../src/storage/state/state-format.ts';
 import { except, flip, holds, KEY, loseHints, type Setting, started, write } from '../../support/damaged-records.ts';
+import { requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { get, put, valuesOf } from '../../support/requests.ts';
 
 const LONG_MS = 2 * UNREADABLE_MS;
@@ -95,6 +97,82 @@ it('the record counts as deleted once the fallback is declared lost', async () =
   await cluster.pass(LONG_MS);
   expect(isGivenUp(setting)).toBe(true);
 });
+
+it('the keys of the other owners are listed ever more rarely while a member stays down', async () => {
+  const { setting, cluster, first, second, fallback } = await withLostRecord();
+  await cluster.stop(fallback);
+  for (const id of [first, second]) await cluster.launch(id);
+  await cluster.pass(LONG_MS);
+  let listings = 0;
+  cluster.loses = (from, _to, message) => {
+    if (from === first && requestMethod(message) === METHOD.compare) listings++;
+    return false;
+  };
+  await cluster.pass(LONG_MS);
+  expect(listings).toBeLessThanOrEqual(2);
+  await cluster.launch(fallback);
+  await cluster.until(() => holds(setting, first, 'acknowledged'), 'the repair', 20_000);
+});
+
+it.each(['lost', 'damaged'] as const)('a %s record waits for a hint that is unreadable for long', async (how) => {
+  const { setting, cluster, first, second, fallback } = await withLostRecord(how);
+  await cluster.stop(fallback);
+  const { state } = cluster.disk(fallback);
+  const records = [...state.keys(...metaBounds('hint/'))];
+  expect(records).not.toEqual([]);
+  const flipHints = async (): Promise<void> => {
+    for (const key of records) {
+      const value = Buffer.from(state.get(key) ?? []);
+      value[value.length >> 1] = (value[value.length >> 1] ?? 0) ^ 1;
+      await state.write([{ key, value }]);
+    }
+  };
+  await flipHints();
+  for (const id of [first, second, fallback]) await cluster.launch(id);
+  await cluster.pass(2 * LONG_MS);
+  expect([cluster.node(fallback).hints.damaged.count, cluster.node(first).replicas.damaged.count]).toEqual([1, 1]);
+  await flipHints();
+  await expectRestored(setting);
+});
+
+it.each(['lost', 'damaged'] as const)(
+  'a refill that waits for a %s record names the dead member, until that is replaced',
+  async (how) => {
+    const setting = await started(5);
+    const { cluster, partition, first, others, fallbacks } = setting;
+    const [refilled = first, third = first] = others;
+    const [dead = first, spare = first] = fallbacks;
+    for (const id of [dead, ...others]) await cluster.stop(id);
+    await cluster.settle(cluster.node(first).api.keys.write(put('k', 'v', { w: 1, sloppy: false })));
+    await cluster.stop(first);
+    await cluster.stop(spare);
+    for (const id of [first, spare]) loseOtherTraces(setting, id);
+    if (how === 'lost') cluster.disk(first).state.spoil(objectStateKey(partition, KEY), undefined);
+    else await flip(setting, first);
+    cluster.wipe(refilled);
+    for (const id of [first, refilled, third, spare]) await cluster.launch(id);
+    await cluster.pass(30_000);
+    await except(setting, refilled, dead);
+    await cluster.pass(LONG_MS);
+
+    const { api } = cluster.node(refilled);
+    expect(api.catchUp()).toMatchObject({
+      partitions: [{ partition, waitsFor: [first] }],
+      repairs: [{ node: first, waitsFor: [dead] }],
+    });
+    const { changes } = cluster.node(spare).api;
+    expect(cluster.node(spare).api.health().problems).toContainEqual(
+      expect.objectContaining({
+        problem: `the repair of damaged records on ${first} waits for ${dead}`,
+        action: expect.stringContaining(`quorate replace --dead ${dead}`),
+      }),
+    );
+    await cluster.settle(changes.stage({ kind: 'replace', dead, with: spare }, 5000));
+    await cluster.settle(changes.apply(api.cluster().epoch, 5000));
+    await cluster.pass(LONG_MS);
+    expect(api.catchUp()).toEqual({ node: refilled, partitions: [], excepted: [] });
+  },
+);
 
 /** Both owners are stopped. The first has acknowledged a write with the fallback, and has lost or damaged its record. */
 async function withLostRecord(how: 'lost' | 'damaged' = 'lost') {

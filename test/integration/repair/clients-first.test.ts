@@ -1,5 +1,8 @@
 /** Background writers leave half of the memtable to clients (rule clients-first). */
 import { describe, expect, it } from 'vitest';
+import { fill } from '../../../src/core/causality/container.ts';
+import { dotsOfSiblings } from '../../../src/core/causality/sibling-list.ts';
+import { nodeId, objectKey } from '../../../src/core/ids.ts';
 import { sleep } from '../../../src/platform/contracts/ports.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
@@ -18,9 +21,13 @@ async function started(): Promise<InProcessCluster> {
   return cluster;
 }
 
-/** Writes three times what the memtable of n3 holds, through two coordinators. Returns the keys. */
+/** With values of this size, they take three times what the memtable of n3 holds. */
+const keysOf = (valueBytes: number): readonly string[] =>
+  Array.from({ length: Math.ceil((3 * MEMTABLE_BYTES) / valueBytes) }, (_, i) => `k${i}`);
+
+/** Writes through two coordinators, since one would leave no contexts. Returns the keys. */
 async function load(cluster: InProcessCluster, valueBytes: number): Promise<readonly string[]> {
-  const keys = Array.from({ length: Math.ceil((3 * MEMTABLE_BYTES) / valueBytes) }, (_, i) => `k${i}`);
+  const keys = keysOf(valueBytes);
   for (const [i, key] of keys.entries())
     await cluster.settle(cluster.node(`n${1 + (i % 2)}`).api.keys.write(put(key, 'v'.repeat(valueBytes))));
   return keys;
@@ -83,22 +90,26 @@ describe('a node with a slow disk has room for its clients', () => {
       NO_SYNCS(from, to, message) || (to === 'n3' && requestMethod(message) === METHOD.replicate);
     const keys = await load(cluster, 8000);
     slowCheckpoints(cluster);
-    let isRead = false;
-    const reads = (async () => {
-      for (const key of keys) await cluster.node('n3').api.keys.get(get(key, { r: 'all' }));
-      isRead = true;
-    })();
-    const peak = await peakUntil(cluster, () => isRead);
-    await reads;
+    const { api, replicas } = cluster.node('n1');
+    const due = keys.map((name) => {
+      const [{ epoch, partition }, key] = [api.ringOf('b', name), objectKey('b', name)];
+      const container = fill(replicas.of(partition).container(key), replicas.of(partition).causalClock);
+      return { epoch, partition, key, container, dots: dotsOfSiblings(container.siblings) };
+    });
+    // n3 repairs itself, as after a read in which its own reply came late.
+    for (const update of due) cluster.node('n3').readRepairs.repairLater([nodeId('n3')], update);
+    const peak = await peakUntil(cluster, () => cluster.node('n3').readRepairs.stats().sent === keys.length);
     expect(peak).toBeGreaterThan(0.4);
     expect(peak).toBeLessThan(0.75);
   });
 
   it('while values expire beside large siblings', async () => {
     const cluster = await started();
+    const { keys: api } = cluster.node('n1').api;
+    const absent = await cluster.settle(Promise.all(keysOf(8000).map((key) => api.get(get(key)))));
     const keys = await load(cluster, 8000);
-    const expiring = { context: [], ttlMs: 20_000 };
-    for (const key of keys) await cluster.settle(cluster.node('n1').api.keys.write(put(key, 'brief', expiring)));
+    for (const [i, key] of keys.entries())
+      await cluster.settle(api.write(put(key, 'brief', { context: absent[i]?.context, ttlMs: 20_000 })));
     const siblings = valuesOf(await cluster.settle(cluster.node('n3').api.keys.get(get('k0'))));
     expect(siblings).toHaveLength(2);
     await cluster.pass(15_000);

@@ -7,8 +7,8 @@ import { decodedObjectKey, type NodeId, type ObjectKey } from '../../../core/ids
 import { sleep } from '../../../platform/contracts/ports.ts';
 import { unpackAs } from '../../../platform/encoding/message-pack.ts';
 import type { RequestHandler } from '../../../platform/rpc/incoming.ts';
-import { BACKLOG_POLL_MS } from '../../../platform/scheduling/pacer.ts';
 import { defineMethod } from '../../../platform/rpc/method.ts';
+import { BACKLOG_POLL_MS } from '../../../platform/scheduling/pacer.ts';
 import type { CoordinatorDeps } from '../../../replication/coordinator/coordinator-deps.ts';
 import { type ChunkId, ReceiptChunk } from '../paxos/receipt-chunk.ts';
 import type { ChunkStore } from './chunk-store.ts';

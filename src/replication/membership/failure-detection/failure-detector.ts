@@ -26,6 +26,8 @@ export interface Condition {
   readonly isFull?: boolean;
   /** Its disk has no space for replicas that move to it, if there are any. */
   readonly movesLackSpace?: boolean;
+  /** It has damaged or lost records, and does not reach a member that may have copies of them. */
+  readonly repairAwaitsMembers?: boolean;
   readonly hasHints?: boolean;
   readonly isCatchingUp?: boolean;
   /** It serves no reads yet, because it has no incarnation. */

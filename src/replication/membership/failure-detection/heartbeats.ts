@@ -42,6 +42,7 @@ const FLAGS = [
   'claimsCompaction',
   'isCutOff',
   'movesLackSpace',
+  'repairAwaitsMembers',
 ] as const;
 
 /**
@@ -126,6 +127,7 @@ export class Heartbeats {
       claimsCompaction: has('claimsCompaction'),
       isCutOff: has('isCutOff'),
       movesLackSpace: has('movesLackSpace'),
+      repairAwaitsMembers: has('repairAwaitsMembers'),
       slowWritesMs,
       unheardMs,
     });

@@ -62,6 +62,7 @@ export interface MembershipOptions {
   readonly mustJoin?: boolean | undefined;
   readonly onView?: () => void;
   readonly hasHints: () => boolean;
+  readonly repairAwaitsMembers: () => boolean;
   /** The recent share of one processor core that this process has used. */
   readonly cpu: () => number;
   /** Whether every partition has its default quorums, as far as this node sees. */

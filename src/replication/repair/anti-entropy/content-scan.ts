@@ -201,7 +201,8 @@ export class ContentScan {
   private purgeIfObsolete(partition: Partition, { key, object }: StoredObject): boolean {
     const { currentView, servingState, replicas } = this.deps;
     const state = servingState.actor === undefined ? undefined : currentView()?.state;
-    if (state === undefined || object === undefined || consistencyOf(state, bucketOf(key)) !== 'linearizable') return false;
+    if (state === undefined || object === undefined || consistencyOf(state, bucketOf(key)) !== 'linearizable')
+      return false;
     if (!predateBucket(state, key, tryDecode(() => decodeContainer(object))?.siblings ?? [])) return false;
     replicas.of(partition).purge(key);
     return true;

@@ -47,6 +47,11 @@ export class DamagedHints {
     return this.keys.has(key);
   }
 
+  /** The keys that have an unreadable hint. */
+  list(): Iterable<ObjectKey> {
+    return this.keys.keys();
+  }
+
   note(target: MemberNumber, key: ObjectKey, sequence: Sequence, error: StoreError): void {
     const targets = this.keys.get(key) ?? new Map<MemberNumber, Sequence>();
     this.keys.set(key, targets.set(target, sequence));

@@ -22,22 +22,31 @@ export interface HintedKeysQuery {
 }
 
 export interface HintedKeysDeps {
-  readonly hints: Pick<HintStore, 'names'>;
+  readonly hints: Pick<HintStore, 'names' | 'damaged'>;
   readonly pacer: Pacer;
 }
 
-/** The keys with these fingerprints for which this node has a hint. It misses none that it has throughout the search. */
+/**
+ * The keys with these fingerprints for which this node has a hint, readable or not. It misses none that it has
+ * throughout the search.
+ */
 export async function findHintedKeys(
   { hints, pacer }: HintedKeysDeps,
   query: HintedKeysQuery,
 ): Promise<readonly ObjectKey[]> {
   const found = new Set<ObjectKey>();
+  const addUnreadable = (): void => {
+    for (const key of hints.damaged.list()) if (query.fingerprints.has(fingerprintOf(key))) found.add(key);
+  };
+  // Before and after the others, since a hint may become readable or unreadable meanwhile.
+  addUnreadable();
   const job = pacer.job();
   let visited = 0;
   for (const { partition, key } of hints.names()) {
     if (partition === query.partition && query.fingerprints.has(fingerprintOf(key))) found.add(key);
     if (++visited % HINTS_PER_STEP === 0) await job.rest();
   }
+  addUnreadable();
   return [...found];
 }
 

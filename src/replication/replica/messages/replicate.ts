@@ -166,5 +166,15 @@ export function readReplicateRequest(source: ByteReader): ReplicateRequest {
   source.end();
   // No spread: it takes microseconds, and this runs for every write.
   const [isHintDelivery, writeBack] = [(flags & HINT_DELIVERY) !== 0, (flags & WRITE_BACK) !== 0];
-  return { epoch, partition, key, dots, container, isHintDelivery, writeBack, canWait: (flags & CAN_WAIT) !== 0, deltaClock };
+  return {
+    epoch,
+    partition,
+    key,
+    dots,
+    container,
+    isHintDelivery,
+    writeBack,
+    canWait: (flags & CAN_WAIT) !== 0,
+    deltaClock,
+  };
 }

@@ -316,6 +316,7 @@ export const HINTS = objectOf<HintsView>()('HintsView', {
 export const CATCH_UP = objectOf<CatchUpView>()('CatchUpView', {
   node: text,
   partitions: z.array(z.object({ partition: int, waitsFor: texts })),
+  repairs: z.array(z.object({ node: text, waitsFor: texts })).optional(),
   excepted: texts,
 });
 
