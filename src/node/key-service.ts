@@ -35,6 +35,11 @@ import { type EventualDeps, writeEventual } from '../replication/coordinator/wri
 import { requireMajorityRead } from '../replication/coordinator/write/read-level.ts';
 import { mayBeDeleted } from '../replication/replica/deleted-buckets.ts';
 
+/** How much a page lacks: nothing, some of the owners that it tried for, or keys. */
+function shortfallOf({ isComplete, isDegraded }: ListKeysResult): number {
+  return isComplete ? Number(isDegraded === true) : 2;
+}
+
 /** Serves all keys to this node's clients: by Paxos in linearizable buckets, and by quorums in all others. */
 export class KeyService implements KeyApi {
   private readonly restartGet = (request: GetRequest) => this.startGet(request);
@@ -135,18 +140,18 @@ export class KeyService implements KeyApi {
       : readEventual(this.eventual, request, recovery);
   }
 
-  /** A listing shows a lack of owners mostly in its page, and not by an error. That page stays if a restart fails. */
+  /** A listing shows a lack of owners mostly in its page, and not by an error. That page stays if a restart does worse. */
   private async listNow(request: ListKeysRequest): Promise<ListKeysResult> {
     const start = (rest: ListKeysRequest) => listKeys(this.listing, this, rest);
     const restartable = new RestartableRequest(this.eventual, request, start);
     const startedMs = this.eventual.clock.monotonicMs();
     let page = await this.withRecovery(() => start(request), restartable);
-    while (!page.isComplete || page.isDegraded === true) {
+    while (shortfallOf(page) > 0) {
       const next = await restartable.restartInNewerView(startedMs).catch((error: unknown) => {
         if (!(error instanceof StoreError)) throw error;
       });
       if (next === undefined) break;
-      page = next;
+      if (shortfallOf(next) <= shortfallOf(page)) page = next;
     }
     return page;
   }

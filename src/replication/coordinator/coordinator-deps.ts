@@ -37,10 +37,7 @@ export interface ClusterDeps {
   readonly tokenMac: (view: MembershipView) => TokenMac;
   /** What this node may coordinate and read. */
   readonly servingState: ServingState;
-  readonly properties: Pick<
-    PropertySync,
-    'isInformed' | 'whenCurrent' | 'epoch' | 'latestPeerEpoch' | 'latestEpochAgeMs'
-  >;
+  readonly properties: Pick<PropertySync, 'isInformed' | 'whenCurrent' | 'epoch' | 'latestPeerEpoch' | 'viewStuckMs'>;
   /** Resolves when this node has the view of that epoch, or a later one, or after `withinMs`. */
   readonly waitForEpoch: (epoch: Epoch, withinMs: number) => Promise<void>;
   readonly detector: FailureDetector;

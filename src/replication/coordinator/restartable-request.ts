@@ -93,7 +93,7 @@ export class RestartableRequest<Request extends GetRequest | WriteRequest | List
     const { deps } = this;
     const latest = latestEpoch(deps);
     if (latest <= failedIn) return false;
-    const isOverdue = deps.properties.latestEpochAgeMs > OVERDUE_MS;
+    const isOverdue = deps.properties.viewStuckMs > OVERDUE_MS;
     const endMs = startedMs + (isOverdue ? 0 : Math.min(WAIT_SHARE * this.request.timeoutMs, WAIT_MS_MAX));
     for (;;) {
       const view = requireView(deps);

@@ -83,8 +83,9 @@ export class PropertySync {
   private fetched: Properties | undefined;
   /** The latest epoch that a peer has named. */
   private peerEpoch = 0;
-  /** When this node last heard of an epoch that was later than all it knew. */
-  private laterEpochMs = Number.NEGATIVE_INFINITY;
+  private viewEpoch = 0;
+  /** When the view last advanced, or turned out to be outdated. Further epochs that it lacks do not change this. */
+  private stuckSinceMs = Number.NEGATIVE_INFINITY;
   private leaseEndMs = Number.NEGATIVE_INFINITY;
   /** Whether a heartbeat has caused a fetch that is still in flight. */
   private isFetching = false;
@@ -105,14 +106,16 @@ export class PropertySync {
     return this.peerEpoch;
   }
 
-  /** For how long this node has known of its peers' latest epoch, without a pause of its process. */
-  get latestEpochAgeMs(): number {
+  /** For how long an outdated view has been known as such and has not advanced, without a pause of the process. */
+  get viewStuckMs(): number {
     const { clock, detector } = this.deps;
-    return clock.monotonicMs() - Math.max(this.laterEpochMs, detector.resumedMs);
+    return clock.monotonicMs() - Math.max(this.stuckSinceMs, detector.resumedMs);
   }
 
   /** The state with the fetched properties, if those are later. It keeps its epoch, members and owners. */
   overlay(state: ClusterState): ClusterState {
+    if (state.epoch !== this.viewEpoch) this.stuckSinceMs = this.deps.clock.monotonicMs();
+    this.viewEpoch = state.epoch;
     if (this.fetched !== undefined && this.fetched.epoch <= state.epoch) this.fetched = undefined;
     if (this.fetched === undefined) return state;
     return {
@@ -197,7 +200,8 @@ export class PropertySync {
   }
 
   private noteIfLater(epoch: number): void {
-    if (epoch > this.peerEpoch && epoch > this.epoch) this.laterEpochMs = this.deps.clock.monotonicMs();
+    const wasCurrent = Math.max(this.peerEpoch, this.epoch) <= this.viewEpoch;
+    if (wasCurrent && epoch > this.viewEpoch) this.stuckSinceMs = this.deps.clock.monotonicMs();
   }
 
   private get otherMembers(): readonly NodeId[] {

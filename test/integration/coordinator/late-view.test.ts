@@ -239,6 +239,48 @@ it('stops waiting for a view that cannot come without a leader', async () => {
   expect(errors).toMatchObject([{ code: 'quorum-impossible', details: { outcome: 'not_applied' } }]);
 });
 
+it('does not wait for a view again with each later epoch that it hears of', async () => {
+  const cluster = new InProcessCluster({ nodes: 5, n: 3 });
+  await cluster.start();
+  const leader = cluster.node('n1').membership.leader ?? '';
+  const [late = '', down = ''] = cluster.ids.filter((id) => id !== leader);
+  const { api } = cluster.node(late);
+  const key = KEYS.find((one) => api.ringOf('b', one).owners.includes(nodeId(down))) ?? '';
+  await cluster.stop(down);
+  cluster.loses = (_from, to, message) => to === late && isRaft(message);
+  for (let i = 0; i < 4; i++) {
+    await cluster.settle(cluster.node(leader).api.putBucket(`other-${i}`, { conflict: 'lww' }, 5000));
+    await cluster.pass(2000);
+  }
+
+  const errors: unknown[] = [];
+  api.keys.get(get(key, { r: 'all', ...LONG })).catch((error: unknown) => errors.push(error));
+  await cluster.pass(500);
+  expect(errors).toMatchObject([{ code: 'quorum-impossible' }]);
+});
+
+it('keeps a complete page of a listing if fewer owners reply under the newer view', async () => {
+  const cluster = new InProcessCluster({ nodes: 5, n: 2, zones: 5, partitions: 32, sloppy: true });
+  await cluster.start();
+  const leader = cluster.node('n1').membership.leader ?? '';
+  const [late = '', first = '', ...others] = cluster.ids.filter((id) => id !== leader);
+  const { api, membership } = cluster.node(late);
+  await cluster.settle(Promise.all(api.keys.writeAll(KEYS.map((key) => put(key, 'v', { w: 'all' })))));
+  cluster.loses = (_from, to, message) => to === late && isRaft(message);
+  await cluster.settle(cluster.node(leader).api.putBucket('lww', { conflict: 'lww' }, 5000));
+  await cluster.stop(first);
+  const staleEpoch = membership.view?.epoch ?? 0;
+
+  const listing = api.keys.list({ bucket: 'b', limit: 100, values: false, ...LONG });
+  await cluster.pass(300);
+  for (const id of others) cluster.cut(late, id);
+  cluster.loses = () => false;
+  const page = await cluster.settle(listing);
+  expect(membership.view?.epoch).toBeGreaterThan(staleEpoch);
+  expect(page).toMatchObject({ isComplete: true, isDegraded: true });
+  expect(page.entries.map(({ key }) => key)).toEqual(KEYS.toSorted());
+});
+
 it('says of a linearizable read that has timed out that its proposer has not responded', async () => {
   const cluster = new InProcessCluster({ nodes: 5, n: 3 });
   await cluster.start();

@@ -47,7 +47,7 @@ function judge(simulation: Simulation, id: NodeId, request: GetRequest, tookMs: 
   simulation.tally.judged('stale views');
   // The view of the rejection. One that has come in this instant did not end the wait, or the request would run again.
   const hasOldView = machine.epochBeforeNow < Number(changedIn);
-  if (hasOldView && (properties?.latestEpochAgeMs ?? 0) > OVERDUE_MS) return;
+  if (hasOldView && (properties?.viewStuckMs ?? 0) > OVERDUE_MS) return;
   const shareMin = hasOldView ? USED_SHARE_MIN.withOldView : USED_SHARE_MIN.withNewView;
   if (tookMs + TIMER_STEP_MS >= shareMin * request.timeoutMs) return;
   const when = `after ${Math.round(tookMs)} of ${request.timeoutMs} ms, in epoch ${view.epoch}`;
