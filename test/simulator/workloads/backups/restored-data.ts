@@ -54,7 +54,7 @@ interface Restore {
  * 1. Its clocks have every write that a node had when its backup began. That includes the acknowledged ones: other
  *    checkers show that these are on the nodes' disks.
  * 2. The value of a write that it knows is there, unless it has expired, another such write has replaced it, or
- *    the deletion of its bucket began before the last backup ended.
+ *    a client's delete of it, or the deletion of its bucket, began before the last backup ended.
  * 3. No value is there that a write in its clocks has replaced, or whose bucket was deleted.
  * 4. Collections have all their pages, and no increment counts twice.
  */
@@ -95,6 +95,7 @@ export class RestoredData {
         stored,
         current.filter((write) => isIn(known, write)),
         held.get(key) ?? [],
+        current.filter(({ write }) => write?.change.kind === 'delete'),
       );
       this.checkGone(
         key,
@@ -114,8 +115,17 @@ export class RestoredData {
       .reduce(union);
   }
 
-  /** `held`: the siblings at the beginning of the backups, with the expiry that touches had given them by then. */
-  private checkKept(key: ObjectKey, stored: Container, known: readonly JournalEntry[], held: Siblings): void {
+  /**
+   * `held`: the siblings at the beginning of the backups, with the expiry that touches had given them by then.
+   * `deletes`: those of clients, known or not. During a full comparison, a replica has their effects before their dots.
+   */
+  private checkKept(
+    key: ObjectKey,
+    stored: Container,
+    known: readonly JournalEntry[],
+    held: Siblings,
+    deletes: readonly JournalEntry[],
+  ): void {
     const { original, lastState } = this.restore;
     const until = this.lwwUntil(key);
     const mayBeGone = (sibling: Sibling): boolean => {
@@ -135,6 +145,7 @@ export class RestoredData {
       const found = versionOf(stored, dot);
       // A purged hint removes a value without a write, even on a node that has not heard of its bucket's deletion.
       if (found === undefined && deleted.some((one) => sameDot(one.dot, dot))) continue;
+      if (found === undefined && deletes.some((one) => covers(one, dot))) continue;
       // A touch may have shortened its life: one during the backups, or one after which a node has dropped it.
       const copies = held.filter((one) => sameDot(one.dot, dot)).length;
       const isHeld = copies > 0 && copies === clocks.filter((causalClock) => hasDot(causalClock, dot)).length;
