@@ -248,6 +248,11 @@ export const PRODUCT_FAULTS: readonly NamedRun[] = [
 /** Schedules that failed although the product kept its promises. They test the checkers and the simulator. */
 export const FALSE_ALARMS: readonly NamedRun[] = [
   {
+    name: 'The checker missed a deleted value, because a backup had the effect of the delete, but not yet its dot.',
+    file: '843905256.json.gz',
+    failsOn: '7b03377f',
+  },
+  {
     name: 'The simulator read a damaged record whose repair included a write, and so made that repair fail.',
     file: '3948911.json.gz',
     failsOn: '5b1a6e5e',

@@ -65,7 +65,7 @@ let pull: PartitionPull;
 let logger: ReturnType<typeof memoryLogger>;
 let replicas: Replicas;
 /** Whether the disk is overloaded. */
-let isBehind: boolean;
+let hasBacklog: boolean;
 /** The peer's responses to requests for the next piece, with one key each. */
 let pieces: Piece[];
 /** Whether all versions were requested, for each request. */
@@ -97,9 +97,9 @@ async function begin(): Promise<void> {
       [COMPARE, nextPiece],
     ]),
   );
-  isBehind = false;
+  hasBacklog = false;
   logger = memoryLogger();
-  const store = Object.create(disk.store, { isBehind: { get: () => isBehind } });
+  const store = Object.create(disk.store, { hasBacklog: { get: () => hasBacklog } });
   const deps = {
     self,
     catchUp: { isPending: () => false },
@@ -282,17 +282,22 @@ describe('a full comparison', () => {
     expect(versionOf(holds('k'), a2)).toEqual(Buffer.from(siblingOf(a2).version));
   });
 
-  it('asks for no more while the disk is behind', async () => {
+  it('asks for nothing while the store has a backlog', async () => {
     const causalClock = dots('2.7.1', '2.7.2');
     pieces = [
       { runId: 1, causalClock, keys: { j: containerOf([a1]) } },
       { runId: 1, causalClock, keys: { k: containerOf([a2]) } },
     ];
-    isBehind = true;
+    hasBacklog = true;
     const done = pulled();
     for (let i = 0; i < 200; i++) await turn();
+    expect(pieces).toHaveLength(2);
+    hasBacklog = false;
+    while (pieces.length === 2) await turn();
+    hasBacklog = true;
+    for (let i = 0; i < 200; i++) await turn();
     expect(pieces).toHaveLength(1);
-    isBehind = false;
+    hasBacklog = false;
     await done;
     expect(known()).toEqual(['2.7.1', '2.7.2']);
   });
@@ -353,7 +358,7 @@ describe('a full comparison', () => {
     await pulled((step) => {
       const { objects } = disk.store.stats();
       if (objects < 700) left.push(objects);
-      isBehind = left.length > 0 && left.length < 100;
+      hasBacklog = left.length > 0 && left.length < 100;
       expect(step).toBeLessThan(1000);
     });
     expect(new Set(left.slice(1, 100)).size).toBe(1);
