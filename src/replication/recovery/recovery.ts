@@ -90,7 +90,7 @@ export class Recovery {
   pruneRetired(): void {
     const { store, self, currentView, isStopped } = this.deps;
     const view = currentView();
-    if (view === undefined || isStopped() || store.hasBacklog) return;
+    if (view === undefined || isStopped()) return;
     // While dots are deferred, the stored clock is long and keeps changing.
     const partitions = view.partitionsOf(self).filter((one) => !this.deps.replicas.of(one).deferredDots.exist);
     this.pruned += pruneRetired(store, view, partitions);
