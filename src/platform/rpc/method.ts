@@ -14,7 +14,7 @@ export interface Method {
   readonly hasEpoch: boolean;
   /** A request that arrives after its timeout is dropped, even if the receiver was paused (rule no-late-writes). */
   readonly hasDeadline: boolean;
-  /** A request may wait for the receiver's tick budget, so its timeout shows load, not a stalled peer. */
+  /** A request may wait for the receiver's tick budget or for other nodes, so its timeout shows no stalled peer. */
   readonly isLong: boolean;
   /**
    * Set if the latency of calls tells which peers are slow. That needs a method which takes about the same time at
@@ -31,6 +31,7 @@ type MethodOptions = Partial<Pick<Method, 'hasEpoch' | 'hasDeadline' | 'isLong' 
 
 export function defineMethod(name: string, id: number, { batchId, ...options }: MethodOptions = {}): Method {
   const { hasEpoch = false, hasDeadline = false, isLong = false, latencyOf, keyOf } = options;
-  const batch = batchId === undefined ? undefined : defineMethod(`${name}All`, batchId, { hasDeadline, latencyOf });
+  const batch =
+    batchId === undefined ? undefined : defineMethod(`${name}All`, batchId, { hasDeadline, isLong, latencyOf });
   return { name, id, batch, hasEpoch, hasDeadline, isLong, latencyOf, keyOf };
 }

@@ -47,6 +47,7 @@ export class Sender {
       needsAll: false,
       fastRead: read instanceof StoreError ? undefined : read,
       proposers: () => owners.map(({ name }) => name),
+      isOverdue: () => true,
     });
     client.open++;
     this.step({ kind: 'start' });

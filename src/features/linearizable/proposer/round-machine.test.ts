@@ -46,11 +46,11 @@ describe('a proposal', () => {
     expect(machine.onTimeout(0).details.outcome).toBe('not_applied');
   });
 
-  it('that is preempted after storing pages leaves the rival as much time for its own', () => {
+  it('that is preempted leaves the rival more time than its own ballot has taken', () => {
     const { machine, proposal } = built('x');
-    machine.onChecked(proposing, { ...proposal, pages: PAGES });
+    machine.onOwnAccept(proposing, proposal.version, 1, []);
     expect(machine.onOwnAcceptNack(ballot(9, 2))).toEqual({ kind: 'back-off' });
-    expect(machine.onJitter(0.5, 400)).toEqual([{ kind: 'wait', ms: 600 }]);
+    expect(machine.onJitter(0.5, 400)).toEqual([{ kind: 'wait', ms: 700 }]);
     expect(machine.onTimer(0)).toEqual({ kind: 'promise', after: ballot(9, 2) });
   });
 });

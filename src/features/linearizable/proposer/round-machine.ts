@@ -72,7 +72,12 @@ type OutcomeOf<Message> = Extract<RequestEvent<Message, AcceptorReply>, { from: 
 const IDLE: State = { kind: 'idle' };
 const BUILT: State = { kind: 'built' };
 const PREPARE: LocalEffect = { kind: 'promise', after: NO_BALLOT };
-/** Exponential backoff with jitter after a nack, so that competing proposers can finish. */
+/**
+ * The time that a preempted proposer leaves its rival, in multiples of its own ballot's. The rival has the same links,
+ * disks and pages to wait for, and needs both phases, whereas most ballots are preempted after the first.
+ */
+const RIVAL_BALLOTS = { least: 1.5, jitter: 0.5 };
+/** Where ballots are short, the jitter grows exponentially instead, so that competing proposers drift apart. */
 const BACKOFF = { firstMs: 4, maxMs: 250 };
 
 /**
@@ -201,9 +206,9 @@ export class RoundMachine {
 
   /** `random`: from 0 to 1. `ballotMs`: the time spent on the ballot that was preempted. */
   onJitter(random: number, ballotMs: number): RoundEffects {
-    // The rival may need as long for its pages as this proposer did, and must not be preempted meanwhile.
-    const pagesMs = this.hasStoredPages ? ballotMs : 0;
-    return [{ kind: 'wait', ms: pagesMs + Math.max(pagesMs, backoffMs(BACKOFF, this.prepareCount)) * random }];
+    const { least, jitter } = RIVAL_BALLOTS;
+    const jitterMs = Math.max(jitter * ballotMs, backoffMs(BACKOFF, this.prepareCount));
+    return [{ kind: 'wait', ms: least * ballotMs + jitterMs * random }];
   }
 
   onTimer(nowMs: number): RoundEffects {

@@ -27,8 +27,20 @@ import { hasLargeValue, type LinearizableTask, type ProposerReply } from '../pro
 import { enqueueRequest, type ProposerDeps } from './proposers.ts';
 import type { Attempt } from './request-machine.ts';
 
-/** Forwards a linearizable request to its proposer. */
-export const AGREE = defineMethod('agree', 12, { batchId: 19, hasEpoch: true, hasDeadline: true, keyOf: readAddress });
+/**
+ * Forwards a linearizable request to its proposer. A timeout does not count against that node: it may have been
+ * preempted, and if its senders turned to other owners for that, the proposers would go on preempting each other.
+ */
+export const AGREE = defineMethod('agree', 12, {
+  batchId: 19,
+  hasEpoch: true,
+  hasDeadline: true,
+  isLong: true,
+  keyOf: readAddress,
+});
+
+/** To the proposer and back, and one for each phase of its ballot. */
+const ATTEMPT_ROUND_TRIPS = 3;
 
 /** A local attempt times out this long before its request, since only its own error tells whether it has proposed. */
 const LOCAL_MARGIN_MS = 2;
@@ -43,6 +55,11 @@ export class AttemptChannel implements Channel<Attempt, ProposerReply> {
     private readonly isBatched: boolean,
     readonly hedge: HedgeDelay,
   ) {}
+
+  /** A hedge preempts the proposer's ballot, so it waits at least until the links cannot explain the silence. */
+  patienceMs(proposer: NodeId): number {
+    return ATTEMPT_ROUND_TRIPS * this.deps.proposers.overdueAfterMs(this.view, this.task.partition, proposer);
+  }
 
   local({ origin, isHedge }: Attempt, leftMs: number, listener: LocalListener<ProposerReply>): void {
     const { clock } = this.deps;

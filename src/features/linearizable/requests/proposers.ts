@@ -8,6 +8,7 @@ import type { CallBatcher } from '../../../platform/rpc/call-batcher.ts';
 import type { OutcomeListener } from '../../../replication/coordinator/api.ts';
 import type { CoordinatorDeps } from '../../../replication/coordinator/coordinator-deps.ts';
 import { drive } from '../../../replication/coordinator/driver/driver.ts';
+import { OVERDUE_ROUND_TRIPS } from '../../../replication/coordinator/driver/hedges.ts';
 import type { MembershipView } from '../../../replication/membership/membership-view.ts';
 import { tryRead } from '../../../replication/replica/partition/record-errors.ts';
 import { isPatchWrite, type LinearizableWrite } from '../paxos/linearizable-write.ts';
@@ -67,6 +68,20 @@ export class Proposers {
     return owners
       .filter((owner) => preferenceOf(owner) !== PREFERENCE.unable)
       .sort((one, other) => preferenceOf(one) - preferenceOf(other));
+  }
+
+  /**
+   * How long a round trip to the owner may take without showing that another one would be faster. The links to the
+   * others decide that, since a slow owner's own link would excuse it. If none of them is up, every quorum needs it.
+   */
+  overdueAfterMs(view: MembershipView, partition: Partition, owner: NodeId): number {
+    const { self, clock, detector } = this.deps;
+    const nowMs = clock.monotonicMs();
+    const othersMs = view
+      .servingOwnersOf(partition)
+      .filter(({ id }) => id !== self && id !== owner && detector.isUp(id, nowMs))
+      .map(({ id }) => detector.roundTripMs(id));
+    return OVERDUE_ROUND_TRIPS * (othersMs.length > 0 ? Math.min(...othersMs) : detector.roundTripMs(owner));
   }
 
   private preferenceOf(owner: NodeId, partition: Partition, needsSpace: boolean, nowMs: number): number {

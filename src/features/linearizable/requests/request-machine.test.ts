@@ -39,7 +39,7 @@ class Play {
   constructor(options: Partial<RequestOptions> = {}) {
     const origin = 100 as Timestamp;
     const defaults = { write: put('x'), origin, isRetry: false, withValue: true, needsAll: false, fastRead: undefined };
-    this.machine = new RequestMachine({ ...defaults, proposers: () => OWNERS, ...options });
+    this.machine = new RequestMachine({ ...defaults, proposers: () => OWNERS, isOverdue: () => true, ...options });
   }
 
   on(...kinds: readonly ('start' | 'timer' | 'deadline')[]): string {
@@ -250,14 +250,14 @@ describe('a read at an owner', () => {
   const told = (accepted: Sibling) => ({ accepted, promised: NO_BALLOT });
   const [old, latest] = [versionBy(put('old'), ballot(5)), versionBy(put('new'), ballot(6))];
 
-  function reading(): Play {
+  function reading(options: Partial<RequestOptions> = {}): Play {
     const [self, ...others] = ['c', 'a', 'b'].map(nodeId) as [NodeId, ...NodeId[]];
     const electorate = new Electorate([OWNERS], { total: 'quorum', owners: 0 }, String, '');
     const address = { epoch: epoch(1), partition: partition(0), key: objectKey('names', 'k') };
     const own = { reply: told(old), sequence: 0 };
     const query = { kind: 'query', address, ballot: NO_BALLOT, baseline: old, own } as const;
     const fastRead = new FastReadMachine(new Phase(query, { self, electorate, others, othersNeeded: 1 }), false, 0);
-    const play = new Play({ write: undefined, origin: undefined, fastRead });
+    const play = new Play({ write: undefined, origin: undefined, fastRead, ...options });
     expect([play.on('start'), play.reply('c', told(old))]).toEqual(['query a, query c', '']);
     return play;
   }
@@ -283,5 +283,12 @@ describe('a read at an owner', () => {
     play.on('timer');
     play.reply('b', told(latest));
     expect(play.on('timer', 'timer', 'timer')).toBe('send b; send c; send a');
+  });
+
+  it('keeps the order of the owners, if the links explain that silence', () => {
+    const play = reading({ isOverdue: () => false });
+    play.on('timer');
+    play.reply('b', told(latest));
+    expect(play.on('timer')).toBe('send a');
   });
 });

@@ -65,6 +65,8 @@ export interface RequestOptions {
   readonly fastRead: FastReadMachine | undefined;
   /** The owners that can propose at present, best first. */
   proposers(): readonly NodeId[];
+  /** Whether the owner would have answered the fast read by now, if it were as fast as the others. */
+  readonly isOverdue: (owner: NodeId) => boolean;
 }
 
 type State =
@@ -91,7 +93,7 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
   private inFlight: readonly Attempt[] = NOTHING;
   /** The owners that get no further attempt with the current origin. */
   private tried: readonly NodeId[] = NOTHING;
-  /** The owners that have not answered the fast read within its hedge delay. */
+  /** The owners that have not answered the fast read, although that is overdue. */
   private late: readonly NodeId[] = NOTHING;
   /** An attempt with the current origin has ended without an answer. It may have applied the write, or may still. */
   private isInDoubt = false;
@@ -135,7 +137,7 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     if (state.kind === 'chosen') return this.respond({ verdict: 'read', current: state.current, quorum: state.quorum });
     if (state.kind === 'missing') return this.respond({ verdict: 'read', current: undefined, quorum: state.quorum });
     if (state.kind !== 'undecided') return effects;
-    if (event.kind === 'timer') this.late = read.phase.awaited;
+    if (event.kind === 'timer') this.late = read.phase.awaited.filter(this.options.isOverdue);
     this.state = FORWARDING;
     return this.tryNext();
   }

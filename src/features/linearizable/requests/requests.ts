@@ -260,7 +260,8 @@ function coordinate(
   batchSize = 0,
   sent = firstSent(deps, request),
 ): Promise<LinearizableOutcome> {
-  const { proposers, acceptorCalls } = deps;
+  const { proposers, acceptorCalls, clock } = deps;
+  const startedMs = clock.monotonicMs();
   const view = requireView(deps);
   const key = objectKey(request.bucket, request.key);
   const partition = deps.partitionOf(key);
@@ -274,6 +275,7 @@ function coordinate(
     needsAll: level === 'all' || level === view.state.n,
     fastRead: write === undefined ? fastReadOf(deps, view, task) : undefined,
     proposers: () => proposers.inOrder(view, partition, write),
+    isOverdue: (owner) => clock.monotonicMs() - startedMs >= proposers.overdueAfterMs(view, partition, owner),
   });
   const isBatched = batchSize > 0 && !withValue;
   const attempts = new AttemptChannel(deps, view, task, isBatched, hedgeDelayOf(deps, request, isBatched));
@@ -285,7 +287,7 @@ function coordinate(
       batchSize: Math.max(batchSize, weightOf(write)),
       request,
       done({ outcome, overtaken }) {
-        for (const owner of overtaken) deps.detector.peerLateness.overtaken(owner, deps.clock.monotonicMs());
+        for (const owner of overtaken) deps.detector.peerLateness.overtaken(owner, clock.monotonicMs());
         resolve(outcome);
       },
       failed: reject,

@@ -8,6 +8,8 @@ import type { OutcomeListener } from '../api.ts';
 export interface Channel<Message, Reply> {
   /** Learns from the replies of other nodes how long to wait before a hedge. */
   readonly hedge?: HedgeDelay | undefined;
+  /** For a hedge that would disturb the first node: how long to wait for that at least, unless it is clearly slow. */
+  patienceMs?(to: NodeId): number;
   /**
    * Whether a request that has ended stops waiting for a suspected node: the message then fails. Otherwise every request
    * stays in memory until its timeout while a node is frozen, and each garbage collection takes several times as long.
@@ -30,7 +32,7 @@ export interface Channel<Message, Reply> {
 /** For messages that a request sends only to this node. */
 export type LocalChannel<Message, Reply> = Pick<
   Channel<Message, Reply>,
-  'local' | 'hedge' | 'abandonsSuspects' | 'measured'
+  'local' | 'hedge' | 'patienceMs' | 'abandonsSuspects' | 'measured'
 >;
 
 export type Channels<Message, Reply> = (message: Message) => Channel<Message, Reply> | LocalChannel<Message, Reply>;

@@ -221,9 +221,13 @@ class Driver<Message, Reply, Result, Explained extends Explanation> implements U
     const silent = this.exchanges.filter(
       ({ outcome, channel }) => outcome === undefined && channel.hedge !== undefined,
     );
-    const awaited = silent.map(({ to, sentMs }) => ({ node: to, sinceMs: this.startedMs + sentMs }));
-    const patienceMs = this.isCostly ? this.driven.timeoutMs / 2 : this.batchMs;
-    const permit = this.deps.hedges.permit(awaited, this.nowMs, patienceMs);
+    const leastMs = this.isCostly ? this.driven.timeoutMs / 2 : this.batchMs;
+    const awaited = silent.map(({ to, sentMs, channel }) => ({
+      node: to,
+      sinceMs: this.startedMs + sentMs,
+      patienceMs: Math.max(leastMs, channel.patienceMs?.(to) ?? 0),
+    }));
+    const permit = this.deps.hedges.permit(awaited, this.nowMs);
     if (permit === 'later') {
       this.wakeIn(deferralMs);
       return this.setTimer();

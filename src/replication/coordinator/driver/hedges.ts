@@ -6,13 +6,15 @@ import type { FailureDetector } from '../../membership/failure-detection/failure
 export interface Awaited {
   readonly node: NodeId;
   readonly sinceMs: number;
+  /** How long to wait for it unless it is clearly slow, since it has a batch or a hedge is costly. */
+  readonly patienceMs: number;
 }
 
 /** `free`: the node is known to be slow. `budgeted`: all nodes may be. `later`: ask again after another delay. */
 export type HedgePermit = 'free' | 'budgeted' | 'later';
 
-/** A reply from another zone is overdue after this many of its fastest round trips. */
-const ROUND_TRIPS = 2;
+/** A reply is overdue after this many round trips. For another zone, the fastest one counts. */
+export const OVERDUE_ROUND_TRIPS = 2;
 
 /**
  * Decides for all requests of a node whether they may hedge, once their hedge delay has passed. A hedge keeps a request
@@ -33,14 +35,15 @@ export class Hedges {
     private readonly detector: Pick<FailureDetector, 'isSteady' | 'seenAs' | 'peerLateness'>,
   ) {}
 
-  /** `patienceMs`: how long to wait for a node that is not clearly slow, since it has a batch or a hedge is costly. */
-  permit(awaited: readonly Awaited[], nowMs: number, patienceMs: number): HedgePermit {
+  permit(awaited: readonly Awaited[], nowMs: number): HedgePermit {
     const { peerLateness } = this.detector;
     // Batches can make a healthy node slow for a moment, and hedges would then double the work.
-    if (awaited.some(({ node, sinceMs }) => nowMs - sinceMs < patienceMs && !this.isClearlySlow(node, nowMs)))
+    if (
+      awaited.some(({ node, sinceMs, patienceMs }) => nowMs - sinceMs < patienceMs && !this.isClearlySlow(node, nowMs))
+    )
       return 'later';
     if (awaited.length === 0 || awaited.some(({ node }) => this.isSlow(node, nowMs))) return 'free';
-    if (awaited.every(({ node, sinceMs }) => nowMs - sinceMs < ROUND_TRIPS * peerLateness.distanceMs(node)))
+    if (awaited.every(({ node, sinceMs }) => nowMs - sinceMs < OVERDUE_ROUND_TRIPS * peerLateness.distanceMs(node)))
       return 'later';
     if (!this.budget.isEmpty) return 'budgeted';
     this.deferred++;

@@ -24,6 +24,16 @@ import { PeerClocks } from './peer-clocks.ts';
 const peer = nodeId('n2');
 
 describe('the failure detector', () => {
+  it('takes the round trip to a peer from its latest heartbeats, except for a single late one', () => {
+    const detector = new FailureDetector();
+    detector.connected(peer);
+    const estimates = [1, 1, 900, 200, 1, 1, 1, 1, 1].map((ms) => {
+      detector.measured(peer, 1000, ms);
+      return detector.roundTripMs(peer);
+    });
+    expect(estimates).toEqual([0, 1, 1, 200, 200, 200, 200, 200, 1]);
+  });
+
   it('takes an unknown and an unconnected peer for down', () => {
     const detector = new FailureDetector();
     expect(detector.seenAs(peer, 0)).toBe('down');

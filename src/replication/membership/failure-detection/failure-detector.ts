@@ -10,6 +10,8 @@ export const FLAP_WINDOW_MS = 10_000;
 export const STEADY_MS = 1000;
 /** How long a peer counts as stalled after a call to it has timed out. Then it is tried again. */
 export const STALLED_MS = 10_000;
+/** About two seconds of heartbeats. */
+const ROUND_TRIPS_KEPT = 6;
 
 /**
  * `up`: its heartbeats arrive. `stalled`: they do, but its disk hangs, or calls to it time out. `suspect`: connected,
@@ -60,6 +62,8 @@ interface Peer {
   sentAfterMs: number;
   /** See {@link FailureDetector.inContactMs}. */
   inContactMs: number;
+  /** Of its latest heartbeats. */
+  roundTripsMs: readonly number[];
 }
 
 const UNKNOWN: Condition = { mayCoordinate: false };
@@ -71,6 +75,7 @@ const UNHEARD = {
   hintlessSinceMs: 0,
   sentAfterMs: Number.NEGATIVE_INFINITY,
   inContactMs: Number.NEGATIVE_INFINITY,
+  roundTripsMs: [],
 };
 
 /**
@@ -122,11 +127,13 @@ export class FailureDetector {
     peer.condition = condition;
   }
 
-  sentAfter(id: NodeId, ms: number): void {
+  /** The heartbeat that has just arrived has completed a round trip. */
+  measured(id: NodeId, nowMs: number, roundTripMs: number): void {
     const peer = this.peers.get(id);
     if (peer === undefined) return;
-    peer.sentAfterMs = ms;
-    peer.inContactMs = ms - (peer.condition.unheardMs ?? 0);
+    peer.sentAfterMs = nowMs - roundTripMs;
+    peer.inContactMs = peer.sentAfterMs - (peer.condition.unheardMs ?? 0);
+    peer.roundTripsMs = [...peer.roundTripsMs, roundTripMs].slice(-ROUND_TRIPS_KEPT);
   }
 
   /**
@@ -186,6 +193,15 @@ export class FailureDetector {
   heardMs(id: NodeId): number | undefined {
     const peer = this.peers.get(id);
     return peer?.connected === true ? peer.heardMs : undefined;
+  }
+
+  /**
+   * How long a round trip to the peer may take at present, or 0 if that is not known. It is the second longest of the
+   * latest heartbeats: the longest may be a hiccup, and their median is often far too short on a link that varies.
+   */
+  roundTripMs(id: NodeId): number {
+    const known = this.peers.get(id)?.roundTripsMs ?? [];
+    return known.toSorted((a, b) => b - a)[1] ?? 0;
   }
 
   /** By how much the next heartbeat of a connected peer is overdue. */

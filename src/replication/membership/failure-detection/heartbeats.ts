@@ -133,7 +133,7 @@ export class Heartbeats {
     });
     const roundTripMs = vitals?.read(body, from, sentMs, nowMs);
     this.deps.flushedLogs?.read(body, from);
-    if (roundTripMs !== undefined) detector.sentAfter(from, nowMs - Math.max(0, roundTripMs));
+    if (roundTripMs !== undefined) detector.measured(from, nowMs, Math.max(0, roundTripMs));
     // A node that has left the cluster may still run.
     if (peers().includes(from)) peerClocks.heard(from, wallMs, roundTripMs);
     properties?.onHeartbeat(from, epoch);

@@ -40,7 +40,7 @@ const pass = (ms: number, hasHints = false): void => {
   for (let i = 0; i < ms; i += HEARTBEAT_MS) {
     clock.advance(HEARTBEAT_MS);
     for (const peer of others) detector.heard(peer, clock.monotonicMs(), { mayCoordinate: true, hasHints });
-    for (const peer of others) detector.sentAfter(peer, clock.monotonicMs());
+    for (const peer of others) detector.measured(peer, clock.monotonicMs(), 0);
   }
 };
 const syncWith = (peers: typeof others, causalClock = EMPTY_DOTS): void => {
@@ -90,7 +90,7 @@ describe('no older write can arrive any more', () => {
     for (let ms = 0; ms < 5000; ms += 100) {
       clock.advance(100);
       for (const peer of current) detector.heard(peer, clock.monotonicMs(), { mayCoordinate: true });
-      for (const peer of current) detector.sentAfter(peer, clock.monotonicMs());
+      for (const peer of current) detector.measured(peer, clock.monotonicMs(), 0);
       syncWith(others);
       expect(stability.isStable(place, timestamp)).toBe(false);
     }
