@@ -21,6 +21,13 @@ export class Fifo<Item> {
     return this.leaving.pop();
   }
 
+  /** Removes up to `count` of the oldest items. */
+  shiftMany(count: number): Item[] {
+    const items: Item[] = [];
+    while (items.length < count && this.size > 0) items.push(this.shift() as Item);
+    return items;
+  }
+
   /** Removes the newest item instead. */
   pop(): Item | undefined {
     if (this.added.length === 0) [this.added, this.leaving] = [this.leaving.reverse(), this.added];

@@ -1,3 +1,4 @@
+import { getHeapStatistics } from 'node:v8';
 import { Registry } from 'prom-client';
 import type { RunningNode } from '../cli/start/node-process.ts';
 import { isSupervised } from '../cli/start/stop-signals.ts';
@@ -52,6 +53,7 @@ import { createNode, type Node } from './node.ts';
 import { registerNodeMetrics } from './node-metrics.ts';
 
 const READY_CHECK_MS = 20;
+const SMALL_HEAP = 'limits.bodyBytes is lowered to a quarter of the heap, which --max-old-space-size of Node.js sets';
 /** Concurrent writes to different owners can make a key this many times as large as one coordinator's limit. */
 const OBJECT_FRAMES = 4;
 
@@ -71,7 +73,9 @@ export async function runNode(config: ClusterConfig, id: NodeId, logLevel: LogLe
   // Nodes that are stopped together lose their connections to each other, which is not worth a warning.
   const logger: Logger = { ...log, warn: (...line) => (isStopping ? log.info : log.warn)(...line) };
   if (config.secret !== undefined && isExposed(config.secret)) logger.warn({ file: config.secret }, EXPOSED_SECRET);
-  const limits = configuredLimits(config, openFilesMax());
+  const heapBytesMax = getHeapStatistics().heap_size_limit;
+  const limits = configuredLimits(config, { openFilesMax: openFilesMax(), heapBytesMax });
+  if (limits.bodyBytes < config.limits.bodyBytes) logger.info({ bodyBytes: limits.bodyBytes }, SMALL_HEAP);
   const { hash64, checksum32 } = await loadHashes();
   const tickBudget = new TickBudget(systemClock, setImmediate);
   const ports = { clock: systemClock, pacer: new Pacer(systemClock), tickBudget, random: systemRandom(), logger };

@@ -13,8 +13,12 @@ import type { InProcessCluster } from './in-process-cluster.ts';
 
 export type RedisConnection = (...words: readonly string[]) => Promise<string>;
 
-/** The deadline of a command that has not waited in its socket. */
-export const JUST_SENT = new RequestDeadline({ monotonicMs: () => 0 }, 0, 0);
+/** The deadline of a command that has not waited, however late it begins. */
+export const JUST_SENT = new RequestDeadline(
+  { monotonicMs: () => 0 },
+  Number.MAX_SAFE_INTEGER,
+  Number.MAX_SAFE_INTEGER,
+);
 
 /** What the Redis connections of a running node share. */
 export function redisDepsOf(cluster: InProcessCluster, id: string): RedisServer['deps'] {
@@ -30,6 +34,7 @@ export function connectRedis(cluster: InProcessCluster, id: string): RedisConnec
   const queue = new KeyQueue({ ...deps, written: () => {}, hasCapacity: () => true });
   const origin = {
     deadline: () => JUST_SENT,
+    reserve: () => true,
     quit: () => {},
     setBlocked: () => {},
     push: () => false,

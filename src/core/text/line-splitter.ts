@@ -17,14 +17,17 @@ export class LineSplitter {
     private readonly onLine: (line: Buffer | undefined) => void,
   ) {}
 
-  push(chunk: Buffer): void {
+  /** `continues` is asked after each line, even a blank one. Returns the rest of the chunk if it has said no. */
+  push(chunk: Buffer, continues: () => boolean = () => true): Buffer | undefined {
     let start = 0;
     for (let end = chunk.indexOf(NEWLINE); end >= 0; end = chunk.indexOf(NEWLINE, start)) {
       this.buffer(chunk.subarray(start, end));
       this.end();
       start = end + 1;
+      if (!continues() && start < chunk.length) return chunk.subarray(start);
     }
     if (start < chunk.length) this.buffer(chunk.subarray(start));
+    return undefined;
   }
 
   /** Ends the current line. Call it at the end of the stream too, since the last line may lack its newline. */

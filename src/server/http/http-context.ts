@@ -53,8 +53,7 @@ export class HttpContext extends Service<HttpOptions> {
     }));
   }
 
-  evict(connection: { disconnect(): void }): void {
-    connection.disconnect();
+  countEviction(): void {
     const { limits, logger } = this.options;
     if (this.metrics.clientsCutOff++ > 0) return;
     logger.warn(

@@ -41,10 +41,12 @@ export const FEED_HEAD_BYTES_MAX = 3 * HEAD_BYTES_MAX;
 export const PARSED_HEAD_BYTES_MAX = 4 * HEAD_BYTES_MAX;
 export const IDEMPOTENCY_KEY_BYTES_MAX = 64;
 export const JSON_BYTES_MAX = 64 * 1024;
-/** Items in memory: all of a JSON or MessagePack batch, or the pending lines of a streamed one. */
+/** The items of a JSON or MessagePack batch. */
 export const BATCH_ITEMS_MAX = 1000;
 /** Limits a batch, the values in its response, and a line of a streamed batch. See {@link batchBytesMax}. */
 export const BATCH_BYTES_MAX = 16 * 1024 * 1024;
+/** The end of a streamed batch that is read ahead of its lines. The buffers of the network hold no more. */
+export const STREAM_READ_AHEAD_BYTES_MAX = 16 * 1024 * 1024;
 /** The results that a streamed batch holds back while its body arrives. */
 export const STREAM_HELD_BYTES_MAX = 16 * 1024 * 1024;
 /** The fraction of `bodyBytes` that all streamed batches together may hold back. */
@@ -79,13 +81,22 @@ const CONNECTIONS_PER_REQUEST = 4;
 const CONNECTIONS_FLOOR = 1024;
 /** A node that could serve fewer clients than this refuses to start. */
 const CONNECTIONS_MIN = 16;
+/** Operations, and the values of Redis clients, lie on the heap. They may take this fraction of it. */
+const HEAP_SHARE = 1 / 4;
+
+/** What the operating system and V8 allow this process. */
+export interface ProcessLimits {
+  readonly openFilesMax: number;
+  readonly heapBytesMax: number;
+}
 
 /**
  * Derives the limits from cluster.yaml. Clients get only the file descriptors that neither the store nor other nodes
  * may need: otherwise many clients could make a write fail. Errors: {@link FatalError} if too few are left.
  */
-export function configuredLimits(config: ClusterConfig, openFilesMax: number): HttpLimits {
-  const { valueBytes, requests, bodyBytes } = config.limits;
+export function configuredLimits(config: ClusterConfig, { openFilesMax, heapBytesMax }: ProcessLimits): HttpLimits {
+  const { valueBytes, requests } = config.limits;
+  const bodyBytes = Math.min(config.limits.bodyBytes, Math.floor(HEAP_SHARE * heapBytesMax));
   const { requestMs: requestTimeoutMs, progressMs, idleMs } = config.timeouts;
   const kept = reservedDescriptors(config);
   const least = kept + CONNECTIONS_MIN;

@@ -2,7 +2,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { httpUrl } from '../../core/text/http-url.ts';
 import { cannotListen, StoreError } from '../../platform/contracts/errors.ts';
 import { LISTEN_BACKLOG, ListenQueue } from '../serving/listen-queue.ts';
-import type { OtherProtocol, Service } from '../serving/service.ts';
+import type { Evictable, OtherProtocol, Service } from '../serving/service.ts';
 import { createApp } from './app.ts';
 import { AcceptQueue } from './connections/accept-queue.ts';
 import { Connection, STOPPING } from './connections/connection.ts';
@@ -231,12 +231,11 @@ export class HttpServer {
   /** Disconnects the client that has read nothing for the longest time. Returns false if there is none. */
   private evictSlowest(): boolean {
     if (!this.mayBeStalled) return false;
-    let slowest: Connection | undefined;
-    for (const connection of this.connections.values())
+    let slowest: Evictable | undefined;
+    for (const connection of [...this.connections.values(), ...(this.other?.connections ?? [])])
       if (connection.stalledMs > (slowest?.stalledMs ?? 0)) slowest = connection;
     this.mayBeStalled = slowest !== undefined;
-    if (slowest === undefined) return false;
-    this.http.evict(slowest);
-    return true;
+    slowest?.evict();
+    return this.mayBeStalled;
   }
 }

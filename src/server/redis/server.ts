@@ -28,7 +28,7 @@ export class RedisServer implements OtherProtocol {
     ),
     2,
   );
-  private readonly connections = new Set<Connection>();
+  readonly connections = new Set<Connection>();
   /** What all connections share. */
   readonly deps: ConnectionDeps;
   /** Connections whose replies are sent at the end of this event-loop tick. */

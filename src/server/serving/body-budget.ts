@@ -4,14 +4,16 @@ export interface Holder {
   heldBytes: number;
 }
 
+/** A client that transfers nothing for this fraction of `progressMs` is stalled: 2 s by default. */
+export const STALL_SHARE = 0.2;
 /** Bodies up to this size may use a reserved share of the budget, so that slow readers do not block most writes. */
 export const SMALL_BYTES = 64 * 1024;
-const LARGE_SHARE = 15 / 16;
+export const LARGE_SHARE = 15 / 16;
 
 /**
- * A memory budget for request bodies, until they have a response, and for responses, until they are read. A single body
- * may exceed it while nothing else is held, so that a key's siblings remain readable. When it is exhausted, responses
- * to stalled clients are aborted first, and only then is the new body rejected.
+ * A memory budget for request bodies and their operations, until they have a response, and for responses, until they
+ * are read. A single body may exceed it while nothing else is held, so that a key's siblings remain readable. When it is
+ * exhausted, responses to stalled clients are aborted first, and only then is the new body rejected.
  */
 export class BodyBudget {
   rejected = 0;

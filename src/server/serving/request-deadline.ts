@@ -27,7 +27,7 @@ export class RequestDeadline {
     /** The earliest time at which the client may have sent the latest part of the request. */
     private sentMs: number,
     /** When this process read the first part. */
-    private readonly readMs: number,
+    readonly readMs: number,
   ) {
     this.headSentMs = sentMs;
   }

@@ -42,6 +42,8 @@ export class Service<Options extends ServiceOptions = ServiceOptions> {
   readonly tickBudget: TickBudget;
   /** Requests in flight. Those that wait for an earlier one on their connection do not count. */
   inFlight = 0;
+  /** The operations in the windows of all streamed batches and Redis pipelines. */
+  windowedOperations = 0;
   /** The number of requests that were rejected because of `limits.requests`. */
   rejectedRequests = 0;
   private readonly awaitingClients = new Set<object>();
@@ -95,11 +97,20 @@ export interface ServiceLimits {
   readonly idleMs: number;
 }
 
+/** A client's connection, as far as the memory for bodies is concerned. */
+export interface Evictable {
+  /** For how long the client has read nothing of its pending responses; 0 if that is short. */
+  readonly stalledMs: number;
+  /** Disconnects the client, counts that, and frees its memory at once. */
+  evict(): void;
+}
+
 /** A server that shares the HTTP port. It takes over the connections whose first bytes it recognises. */
 export interface OtherProtocol {
   matches(first: Uint8Array): boolean;
   take(socket: Socket, first: Buffer): void;
   readonly tlsRequiredError: string;
+  readonly connections: Iterable<Evictable>;
   /** Closes each connection once its pending requests have their replies. Call it until all are closed. */
   closeIdle(): void;
   closeAll(): void;

@@ -4,6 +4,7 @@ import { withExactNumbers } from '../../../core/text/exact-json.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import { batchDemand, FEW_KEYS_MAX, smallBatchDemand } from '../../serving/admission/demand.ts';
 import { longestWaitMs } from '../../serving/admission/work-kinds.ts';
+import { OPERATION_BYTES } from '../../serving/operation-window.ts';
 import { bucketTtlHeaders } from '../data/kv-response.ts';
 import { type Environment, nodeHandler } from '../environment.ts';
 import type { HttpContext } from '../http-context.ts';
@@ -104,7 +105,9 @@ async function serveBatch(runner: BatchRunner, format: Format): Promise<void> {
   const body = await collectBody(http, ctx, bytesMax, { checkLoad: backlogCheck(http, bucket, batchDemand) });
   const arrivedMs = clock.monotonicMs();
   runner.placeMs = arrivedMs;
-  const items = await readItems(http, bucket, await parseInTurn(runner, format, body));
+  const sent = await parseInTurn(runner, format, body);
+  http.budget.take(ctx, sent.length * OPERATION_BYTES);
+  const items = await readItems(http, bucket, sent);
   const defaultMs = defaultTimeoutMs(http, body.length);
   if (items.some(({ change }) => change !== undefined)) {
     const waitMsMax = longestWaitMs('batches', parameters.timeoutMs, defaultMs);

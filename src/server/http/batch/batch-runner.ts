@@ -83,6 +83,9 @@ export class BatchRunner {
   }
 }
 
+/** No item begins once its client has gone (rule no-late-writes). Nobody reads this outcome, and it does not count. */
+const ABANDONED: ItemOutcome = { kind: 'failed', error: new StoreError('overloaded', 'the client has disconnected') };
+
 class RunningItem implements Work {
   /** The next item of the same key. */
   next: RunningItem | undefined;
@@ -134,6 +137,7 @@ class RunningItem implements Work {
 
   private send(): void {
     const { http, ctx, bucket, parameters, traceparent, ageMs } = this.runner;
+    if (ctx.socket.destroyed) return queueMicrotask(() => this.leave(ABANDONED));
     const { key, headers, ttlMs = parameters.ttlMs } = this.item;
     const change = parameters.keepsTtl === true ? keepingTtl(this.item.change) : this.item.change;
     const timeoutMs = this.deadlineMs - http.options.clock.monotonicMs();
@@ -186,6 +190,10 @@ class RunningItem implements Work {
     const nowMs = options.clock.monotonicMs();
     const counted = outcome.kind === 'failed' ? outcomeOf(PROBLEMS[outcome.error.code].status) : 'served';
     api.requests.count(this.item.change === undefined ? 'reads' : 'writes', counted, nowMs - this.queuedMs, nowMs);
+    this.leave(outcome);
+  }
+
+  private leave(outcome: ItemOutcome): void {
     this.permit?.release(costOfBytes(valueBytesOf(outcome)));
     this.runner.ended(this);
     const value = linearizableValue(outcome);

@@ -1,7 +1,7 @@
 import { type ClientRequest, type IncomingMessage, request } from 'node:http';
 import { createInterface } from 'node:readline';
 import { afterEach, describe, expect, test } from 'vitest';
-import { startHttp, type TestServer } from '../../../../test/support/http-server.ts';
+import { connectTo, requestBytes, startHttp, type TestServer } from '../../../../test/support/http-server.ts';
 import { ManualClock } from '../../../../test/support/manual-clock.ts';
 import { WaitingStore } from '../../../../test/support/memory-node-apis.ts';
 import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
@@ -92,8 +92,7 @@ describe('a streamed batch', () => {
     outgoing.end();
     await arrived;
     await new Promise((resolve) => setImmediate(resolve));
-    // One read of the socket may exceed the limit.
-    expect(store.order.length).toBeLessThan(5000);
+    expect(store.order).toHaveLength(1000);
     const letting = setInterval(() => store.letGo());
     for (let i = 0; i < lines; i++) expect(await next()).toMatchObject({ status: 404 });
     clearInterval(letting);
@@ -120,6 +119,25 @@ describe('a streamed batch', () => {
     expect(response.complete).toBe(true);
     await drained;
     edges.length = 0;
+  });
+
+  test.each([
+    ['application/x-ndjson', (items: readonly string[]) => items.join('\n')],
+    ['application/json', (items: readonly string[]) => `{"items":[${items}]}`],
+  ])('or one of %s begins no item once its client has gone', async (type, bodyOf) => {
+    const store = new WaitingStore();
+    const http = await startHttp(store);
+    edges.push(http);
+    const arrived = store.reads(1);
+    const body = bodyOf(['{"op":"get","key":"k"}', ...Array(500).fill('{"op":"put","key":"k","value":"v"}')]);
+    const socket = connectTo(http.port);
+    socket.write(requestBytes('POST', '/v1/batch/b', [`Content-Type: ${type}`], body));
+    await arrived;
+    socket.resetAndDestroy();
+    await http.stillServes();
+    store.letGo();
+    await expect.poll(async () => (await http.request('GET', '/metrics')).text).toMatch(/^quorate_http_body_bytes 0$/m);
+    expect(store.order).toEqual(['get k']);
   });
 
   test('whose client leaves is forgotten', async () => {

@@ -2,7 +2,8 @@ import { PATCH_STEP_BYTES } from '../../../core/patches/patch.ts';
 import { withExactNumbers } from '../../../core/text/exact-json.ts';
 import { LineSplitter } from '../../../core/text/line-splitter.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
-import { BATCH_BYTES_MAX, BATCH_ITEMS_MAX, batchBytesMax, batchValuesMax } from '../http-limits.ts';
+import { OPERATION_BYTES, OperationWindow } from '../../serving/operation-window.ts';
+import { BATCH_BYTES_MAX, batchBytesMax, batchValuesMax } from '../http-limits.ts';
 import { ClientGone, parseJson, withoutBom } from '../request/request-body.ts';
 import { defaultTimeoutMs } from '../request/request-turn.ts';
 import { LINES_TYPE } from '../response/representations.ts';
@@ -20,12 +21,13 @@ import {
 import { type BatchRunner, type ItemOutcome, lineOf, redacted, valueBytesOf, withoutValues } from './batch-runner.ts';
 import { HeldResults } from './held-results.ts';
 import { ResponseHold } from './response-hold.ts';
+import { StreamBody } from './stream-body.ts';
 
 /**
  * A streamed batch of any length, as newline-delimited JSON. Each line gets a response line, in order.
  *
- * 1. Backpressure: reading pauses while many lines are pending, the client does not read the responses, or the disk is
- *    overloaded ({@link WriteThrottle}). After large patches, it waits for the tick budget.
+ * 1. Backpressure: no line begins while the {@link OperationWindow} is full, the client does not read the responses, or
+ *    the disk is overloaded ({@link WriteThrottle}). Only the end of the body is read ahead ({@link StreamBody}).
  * 2. An invalid line gets an error, and the next one is served.
  * 3. If the client stalls, its token is revoked or memory runs out, a last line has the error. A node that is about to
  *    stop just ends the stream. Either way, lines without a response were not begun.
@@ -49,6 +51,8 @@ class LineStream {
   private readonly splitter: LineSplitter;
   private readonly itemLimits: ItemLimits;
   private readonly valuesMax: number;
+  private readonly body: StreamBody;
+  private readonly window: OperationWindow;
   private readonly hold: ResponseHold;
   /** The results of the lines before `slots`, if they have not been sent. */
   private readonly held: HeldResults;
@@ -61,11 +65,14 @@ class LineStream {
   private writtenBytes = 0;
   /** Whether the lines that were read last wait for the disk to catch up, so that no more may be read. */
   private isThrottled = false;
-  /** The length of the patches that were parsed since reading last waited for the tick budget. */
-  private patchBytes = 0;
-  private awaitsStep = false;
-  /** The request's body. It ends first: the lines that were read still get their responses. */
-  private input: 'reading' | 'paused' | 'ended' = 'reading';
+  /** Whether the latest line has gone to the runner, instead of being blank or invalid. */
+  private isLineRunning = false;
+  /** Why the rest of the body will not arrive. The lines that have arrived are served first. */
+  private failure: StoreError | undefined;
+  /** Whether no further line begins. Those that have begun still get their responses. */
+  private isInputEnded = false;
+  /** The length of the latest write, until the client has read it. */
+  private unsentBytes = 0;
   /** The response. `blocked`: the client has yet to read what was written, and a flush follows when it has. */
   private output: 'idle' | 'flush-due' | 'blocked' | 'ended' = 'idle';
 
@@ -79,6 +86,8 @@ class LineStream {
     this.itemLimits = itemLimits(http, bucket);
     this.valuesMax = batchValuesMax(limits);
     this.splitter = new LineSplitter(batchBytesMax(limits), (line) => this.begin(line));
+    this.body = new StreamBody(http, ctx);
+    this.window = new OperationWindow(http, this.advance);
     this.hold = new ResponseHold(http, ctx, () => this.flushSoon());
     this.held = new HeldResults(http);
   }
@@ -93,93 +102,107 @@ class LineStream {
     const headers = ['Content-Type', LINES_TYPE, 'X-Accel-Buffering', 'no'];
     prepareHead(ctx, 200, [...http.newHeaders(), ...headers]);
     if (ctx.headers.transferEncoding !== undefined) this.hold.release();
-    ctx.failBody = this.failInput;
     ctx.abortStream = (reason) => (reason.code === 'not-ready' ? this.endReading() : this.fail(reason));
-    ctx.onDisconnect = this.onDisconnect;
-    if (ctx.socket.destroyed) return this.onDisconnect();
+    ctx.onDisconnect = () => this.end(new ClientGone());
+    if (ctx.socket.destroyed) return this.end(new ClientGone());
     this.countRunning(0);
-    incoming.on('readable', this.readAvailable);
-    this.readAvailable();
+    incoming.on('readable', this.advance);
+    this.advance();
   }
 
-  /** Takes what has arrived, unless reading pauses, and then the end or the failure of the input. */
-  private readonly readAvailable = (): void => {
+  /** Begins the lines that have arrived, as far as they may, and then takes the end or the failure of the input. */
+  private readonly advance = (): void => {
     const { incoming, bodyFailure } = this.runner.ctx;
-    while (this.input === 'reading') {
-      const chunk: Buffer | null = incoming.read();
-      if (chunk !== null) this.read(chunk);
-      else if (bodyFailure !== undefined) this.fail(bodyFailure);
-      else if (!incoming.complete) return this.hold.awaitBody();
-      else {
-        this.splitter.end();
-        this.endReading();
-      }
+    this.failure ??= bodyFailure;
+    while (this.mayBegin()) {
+      const piece = this.body.take();
+      if (piece === undefined) break;
+      this.read(piece);
+    }
+    if (this.isInputEnded) return;
+    if (incoming.readableLength > 0 || (this.failure === undefined && !incoming.complete)) this.awaitRest();
+    else if (this.failure !== undefined) this.fail(this.failure);
+    else {
+      this.splitter.end();
+      this.endReading();
     }
   };
 
+  private mayBegin(): boolean {
+    if (this.isInputEnded || this.output === 'blocked' || this.isThrottled) return false;
+    return this.slotBytes <= BATCH_BYTES_MAX && this.window.hasRoom;
+  }
+
+  /** Decides whether the node waits for the client, or the client for the node. Only a client can time out. */
+  private awaitRest(): void {
+    const { body, hold } = this;
+    const { ctx } = this.runner;
+    const isArriving = this.failure === undefined && !ctx.incoming.complete;
+    const mayBegin = this.mayBegin();
+    if (!isArriving) hold.release();
+    else if (hold.isActive && !mayBegin) body.readAhead();
+    this.countMemory();
+    const awaitsBody = isArriving && (mayBegin || body.isReadAhead);
+    ctx.failBody = awaitsBody ? this.failInput : undefined;
+    if (awaitsBody) hold.awaitBody();
+    else hold.stopAwaitingBody();
+    if (body.isReadAhead) hold.setAwaitsMemory(false);
+    else if (!mayBegin && body.isNearEnd) hold.setAwaitsMemory(true);
+  }
+
   private readonly failInput = (error: StoreError): void => {
-    // Lines that have arrived before the failure are served.
-    this.readAvailable();
-    this.fail(error);
+    this.failure ??= error;
+    this.advance();
   };
 
-  private read(chunk: Buffer): void {
+  private read(piece: Buffer): void {
     const { http, ctx } = this.runner;
     if (http.draining) return this.endReading();
     ctx.noteArrival();
     try {
       http.recheckPermission(ctx);
-      http.budget.take(ctx, chunk.length);
+      if (!this.body.isReadAhead) http.budget.grow(ctx, this.splitter.bufferedBytes, piece.length);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       return this.fail(error);
     }
-    this.splitter.push(chunk);
+    const rest = this.splitter.push(piece, this.continuesAfterLine);
+    if (rest !== undefined) this.body.putBack(rest);
+    this.countMemory();
     this.throttleWrites();
-    this.yieldAfterPatches();
-    this.applyBackpressure();
   }
+
+  private readonly continuesAfterLine = (): boolean => {
+    if (!this.isLineRunning) this.window.noteUnadmitted();
+    this.isLineRunning = false;
+    return this.mayBegin();
+  };
 
   private throttleWrites(): void {
     if (this.writtenBytes === 0) return;
-    const isAbandoned = (): boolean => this.input === 'ended';
+    const isAbandoned = (): boolean => this.isInputEnded;
     const delay = this.runner.http.writeThrottle.take(this.writtenBytes, { isAbandoned });
     this.writtenBytes = 0;
-    const { incoming } = this.runner.ctx;
-    this.isThrottled = delay !== undefined && (!incoming.complete || incoming.readableLength > 0);
+    this.isThrottled = delay !== undefined;
     void delay?.then(() => {
       this.isThrottled = false;
-      this.applyBackpressure();
-    });
-  }
-
-  /** Each patch is a document of its own, which takes far longer to parse than its line. */
-  private yieldAfterPatches(): void {
-    if (this.patchBytes < PATCH_STEP_BYTES) return;
-    this.patchBytes = 0;
-    this.awaitsStep = true;
-    void this.runner.http.tickBudget.firstStep().then(() => {
-      this.awaitsStep = false;
-      this.applyBackpressure();
+      this.advance();
     });
   }
 
   private fail(error: StoreError): void {
-    if (this.input === 'ended') return;
+    if (this.isInputEnded) return;
     this.add(0).outcome = { kind: 'failed', error: this.hold.explained(error) };
     this.endReading();
   }
 
-  private readonly onDisconnect = (): void => {
-    if (this.input !== 'ended') this.end(new ClientGone());
-  };
-
   private endReading(): void {
     const { ctx } = this.runner;
-    if (this.input === 'ended') return;
-    this.input = 'ended';
+    if (this.isInputEnded) return;
+    this.isInputEnded = true;
     ctx.failBody = undefined;
-    ctx.incoming.off('readable', this.readAvailable).resume();
+    ctx.incoming.off('readable', this.advance);
+    this.body.discard();
     this.hold.release();
     this.flushSoon();
   }
@@ -206,7 +229,9 @@ class LineStream {
       return done({ kind: 'failed', error: lineError(error) });
     }
     if (item.change !== undefined) this.writtenBytes += bytes;
-    if (item.change?.kind === 'patch') this.patchBytes += item.change.text.length;
+    // Each patch is a document of its own, which takes far longer to parse than its line.
+    if (item.change?.kind === 'patch') this.window.noteParsing(item.change.text.length / PATCH_STEP_BYTES);
+    this.isLineRunning = true;
     this.runner.run(item, defaultTimeoutMs(this.runner.http, bytes), done);
   }
 
@@ -216,11 +241,17 @@ class LineStream {
     if (this.output !== 'ended') http.setAwaitsClient(ctx, this.running === 0);
   }
 
-  private add(bytes: number): Slot {
-    const slot = { outcome: undefined, bytes };
-    this.slots.push(slot);
-    this.slotBytes += bytes;
+  private add(lineBytes: number): Slot {
+    const slot = { outcome: undefined, bytes: OPERATION_BYTES + lineBytes };
+    this.window.resize(this.slots.push(slot));
+    this.slotBytes += slot.bytes;
     return slot;
+  }
+
+  private countMemory(): void {
+    const { http, ctx } = this.runner;
+    const inputBytes = this.body.reservedBytes + this.splitter.bufferedBytes;
+    http.budget.hold(ctx, inputBytes + this.slotBytes + this.held.bytes + this.unsentBytes);
   }
 
   /** Counts the values that were read against the memory limit until they are sent. */
@@ -247,27 +278,25 @@ class LineStream {
   }
 
   private flush(): void {
-    const { http, ctx } = this.runner;
-    const { outgoing, socket } = ctx;
+    const { outgoing, socket } = this.runner.ctx;
     if (this.output === 'ended') return;
     if (socket.destroyed) return this.end(new ClientGone());
     if (this.hold.isActive) this.holdResults();
     this.output = 'idle';
     const text = this.hold.isActive ? '' : this.takeResults();
     const isTaken = text === '' || outgoing.write(text);
-    const waitingBytes = this.held.bytes + this.slotBytes + this.splitter.bufferedBytes;
-    http.budget.hold(ctx, waitingBytes + (isTaken ? 0 : text.length));
+    this.unsentBytes = isTaken ? 0 : text.length;
+    this.countMemory();
     if (!isTaken) this.awaitReader();
     else if (this.slots[0]?.outcome !== undefined || (!this.hold.isActive && this.held.bytes > 0)) this.flushSoon();
-    else if (this.input === 'ended' && this.slots.length === 0) {
+    else if (this.isInputEnded && this.slots.length === 0) {
       outgoing.end();
       this.end();
     }
-    this.applyBackpressure();
+    this.advance();
   }
 
   private holdResults(): void {
-    if (this.runner.ctx.incoming.complete) return this.hold.release();
     const bytesMax = this.held.bytes + FLUSH_CHARS;
     this.removeCompleted((outcome) => {
       if (this.held.bytes > bytesMax) return false;
@@ -301,6 +330,7 @@ class LineStream {
       removed++;
     }
     this.slots = this.slots.slice(removed);
+    this.window.resize(this.slots.length);
   }
 
   private awaitReader(): void {
@@ -314,23 +344,11 @@ class LineStream {
     });
   }
 
-  /** Pauses or resumes reading. While it is paused, the client's connection may be idle. */
-  private applyBackpressure(): void {
-    if (this.input === 'ended') return;
-    const { ctx } = this.runner;
-    const isFull = this.slots.length >= BATCH_ITEMS_MAX || this.slotBytes > BATCH_BYTES_MAX;
-    const input = this.output === 'blocked' || this.isThrottled || this.awaitsStep || isFull ? 'paused' : 'reading';
-    if (input === this.input) return;
-    this.input = input;
-    this.hold.stopAwaitingBody();
-    ctx.failBody = input === 'paused' ? undefined : this.failInput;
-    this.readAvailable();
-  }
-
   private end(error?: ClientGone): void {
-    this.input = 'ended';
+    this.isInputEnded = true;
     this.output = 'ended';
-    this.hold.stopAwaitingBody();
+    this.window.resize(0);
+    this.hold.cancelTimers();
     this.held.clear();
     this.runner.ctx.failBody = undefined;
     this.runner.ctx.abortStream = undefined;

@@ -5,6 +5,7 @@ import { ManualClock } from '../../../../test/support/manual-clock.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { GetRequest, GetResult, WriteRequest, WriteResult } from '../../../replication/coordinator/api.ts';
 import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
+import { OPERATION_BYTES } from '../../serving/operation-window.ts';
 import { createHttpServer } from '../server.ts';
 
 const edges: TestServer[] = [];
@@ -101,7 +102,7 @@ describe('a batch', () => {
   });
 
   test('with returnvalue answers writes like reads, as far as the values fit', async () => {
-    const http = await start(new MemoryNodeApi(), { bodyBytes: 7000 });
+    const http = await start(new MemoryNodeApi(), { bodyBytes: 7000 + 3 * OPERATION_BYTES });
     const value = 'v'.repeat(2000);
     const put = (key: string) => ({ op: 'put', key, value });
     const responses = await batch(http, [put('a'), { op: 'delete', key: 'a' }, put('b')], '?returnvalue=true');
@@ -173,7 +174,7 @@ describe('a batch', () => {
   });
 
   test('answers values as far as they fit', async () => {
-    const http = await start(new MemoryNodeApi(), { bodyBytes: 5000 });
+    const http = await start(new MemoryNodeApi(), { bodyBytes: 5000 + 4 * OPERATION_BYTES });
     await batch(http, [{ op: 'put', key: 'k', value: 'v'.repeat(2000) }]);
     const responses = await batch(
       http,

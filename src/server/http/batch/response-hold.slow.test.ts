@@ -97,18 +97,41 @@ describe('the response to a stream with a length', () => {
     expect(await statuses()).toEqual([404, 404]);
   });
 
-  test('stays held while the node throttles the stream', async () => {
+  test('begins once the body has arrived, however slow its lines are', async () => {
+    const { http, served, heldBytes } = await start({}, { writeRate: () => 0 });
+    const { socket, begun } = open(http, (put('v') + GET).repeat(100_000), '');
+    await begun();
+    await served(1);
+    expect(await heldBytes()).toBeGreaterThan(4 * MIB);
+    socket.resetAndDestroy();
+    await expect.poll(heldBytes).toBe(0);
+  });
+
+  test('stays held while the node throttles a body that is too long to read ahead', async () => {
     let rate = 0;
     const { http, clock, served } = await start({}, { writeRate: () => rate });
-    const { socket, statuses } = open(http, put('v') + GET);
+    const rest = (' '.repeat(6 * MIB) + GET).repeat(3);
+    const { socket, statuses } = open(http, put('v') + GET, rest);
     await served(1);
-    clock.advance(5000);
+    clock.advance(60_000);
     await served(1);
     expect(socket.bytesRead).toBe(0);
     rate = Number.POSITIVE_INFINITY;
     clock.advance(100);
-    socket.write(GET);
-    expect(await statuses()).toEqual([204, 200, 200]);
+    socket.write(rest);
+    expect(await statuses()).toEqual([204, 200, 200, 200, 200]);
+  });
+
+  test('begins before a proxy gives up, if the node has no memory to read ahead', async () => {
+    const { http, clock, store, served } = await start({ bodyBytes: MIB }, { writeRate: () => 0 });
+    const { socket, begun } = open(http, (put('v') + GET).repeat(20_000), '');
+    await served(1);
+    clock.advance(10_000);
+    await served(1);
+    expect(socket.bytesRead).toBe(0);
+    clock.advance(20_000);
+    await begun();
+    expect(store.reads).toBeLessThan(2000);
   });
 
   test('begins when the node stops', async () => {

@@ -1,6 +1,6 @@
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { Timer } from '../../../platform/contracts/ports.ts';
-import { STALL_SHARE } from '../connections/progress-monitor.ts';
+import { STALL_SHARE } from '../../serving/body-budget.ts';
 import type { HttpContext } from '../http-context.ts';
 import type { RequestContext } from '../request/request-context.ts';
 
@@ -9,10 +9,13 @@ import type { RequestContext } from '../request/request-context.ts';
  * readers seem to pause for half of that, and many clients give up sending after a minute.
  */
 const UNREAD_FACTOR = 3;
+/** How long the end of a body may wait for memory, likewise: half of the time that nginx waits for a response. */
+const UNBUFFERED_FACTOR = 3;
 
 /** Why a response has begun before its request's body had arrived. */
 const EARLY_CAUSES = {
   'no-room': 'the node could hold no more results',
+  unbuffered: 'the node had no memory to read ahead',
   stall: 'the body had paused',
 } as const;
 
@@ -27,6 +30,9 @@ export class ResponseHold {
   isActive = true;
   private earlyCause: keyof typeof EARLY_CAUSES | undefined;
   private stallTimer: Timer | undefined;
+  /** How much had arrived when `stallTimer` was set. */
+  private arrivedBytes = 0;
+  private memoryTimer: Timer | undefined;
 
   constructor(
     private readonly http: HttpContext,
@@ -39,16 +45,18 @@ export class ResponseHold {
     if (!this.isActive) return;
     this.isActive = false;
     this.earlyCause = earlyCause;
-    this.stopAwaitingBody();
+    this.cancelTimers();
     this.ctx.outgoing.flushHeaders();
     this.onRelease();
   }
 
-  /** Call it whenever all that has arrived is read. If nothing follows, the client may be waiting for results. */
+  /** Call it while the node takes whatever arrives. If nothing does, the client may be waiting for results. */
   awaitBody(): void {
-    if (!this.isActive) return;
+    const { bytesRead } = this.ctx.socket;
+    if (!this.isActive || (this.stallTimer !== undefined && bytesRead === this.arrivedBytes)) return;
     const { clock, limits } = this.http.options;
-    this.stopAwaitingBody();
+    this.stallTimer?.cancel();
+    this.arrivedBytes = bytesRead;
     // Sockets are read between a timer and an immediate, so a pause of this process is not taken for the client's.
     const timer = clock.after(STALL_SHARE * limits.progressMs, () =>
       setImmediate(() => this.stallTimer === timer && this.release('stall')),
@@ -60,6 +68,22 @@ export class ResponseHold {
   stopAwaitingBody(): void {
     this.stallTimer?.cancel();
     this.stallTimer = undefined;
+  }
+
+  /** Says whether the client may have sent everything, although the node cannot read it yet. */
+  setAwaitsMemory(awaitsMemory: boolean): void {
+    const { clock, limits } = this.http.options;
+    if (awaitsMemory && this.isActive) {
+      this.memoryTimer ??= clock.after(UNBUFFERED_FACTOR * limits.progressMs, () => this.release('unbuffered'));
+    } else {
+      this.memoryTimer?.cancel();
+      this.memoryTimer = undefined;
+    }
+  }
+
+  cancelTimers(): void {
+    this.stopAwaitingBody();
+    this.setAwaitsMemory(false);
   }
 
   /** Call it when the client has yet to read what was written, and cancel the timer once it has. */

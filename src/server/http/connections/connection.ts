@@ -4,6 +4,7 @@ import { TLSSocket } from 'node:tls';
 import { invariant } from '../../../core/invariant.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import { RequestDeadline } from '../../serving/request-deadline.ts';
+import type { Evictable } from '../../serving/service.ts';
 import type { HttpContext } from '../http-context.ts';
 import { PARSED_HEAD_BYTES_MAX } from '../http-limits.ts';
 import { RequestContext } from '../request/request-context.ts';
@@ -29,7 +30,7 @@ export const STOPPING = new StoreError('not-ready', 'the node is about to stop',
  * once the response before it has been sent, so that a read cannot overtake a write (RFC 9112 9.3.2). While too many
  * wait, reading stops. Every request that is begun gets a response, and none is begun after the last response.
  */
-export class Connection {
+export class Connection implements Evictable {
   private readonly progress: ProgressMonitor;
   /** Requests that have not begun, oldest first. */
   private readonly waiting: RequestContext[] = [];
@@ -194,13 +195,17 @@ export class Connection {
     }
   }
 
-  /** For how long the client has read nothing of its pending responses; 0 if that is short. */
   get stalledMs(): number {
     const { socket, progress } = this;
     return socket.writableLength > 0 && !socket.destroyed ? progress.stalledMs : 0;
   }
 
-  disconnect(): void {
+  evict(): void {
+    this.disconnect();
+    this.http.countEviction();
+  }
+
+  private disconnect(): void {
     this.socket.destroy();
     this.stopServing();
     if (this.current !== undefined) this.http.budget.release(this.current);
@@ -316,7 +321,7 @@ export class Connection {
       this.waitingBytes += bytes;
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
-      http.evict(this);
+      this.evict();
     }
     // The memory may have been freed by disconnecting this very client.
     if (this.isDone) http.budget.release(ctx);

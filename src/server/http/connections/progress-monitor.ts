@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import { STALL_SHARE } from '../../serving/body-budget.ts';
 import { type HttpLimits, PROGRESS_BYTES } from '../http-limits.ts';
 
 /** What a connection waits for: this node if it is `handling`, otherwise its client. */
@@ -11,8 +12,6 @@ export type Phase = 'next request' | 'head' | 'body' | 'handling' | 'sending' | 
 const SENDING_FACTOR = 12;
 /** How long a client that has its last response may neither send nor close, in ms: nginx's lingering_timeout. */
 const END_MS = 5000;
-/** A client that transfers nothing for this fraction of `progressMs` is stalled: 2 s by default. */
-export const STALL_SHARE = 0.2;
 
 /**
  * Tells slow clients from dead ones by a token bucket: each `tick` drains it, and transferred bytes refill it. A client

@@ -37,3 +37,6 @@ export const crossSlot = (operation: string) =>
 export const SYNTAX = 'ERR syntax error';
 export const NOT_AN_INTEGER = 'ERR value is not an integer or out of range';
 export const WRONG_TYPE = 'WRONGTYPE Operation against a key holding the wrong kind of value';
+
+export const noMemory = (what: 'keys' | 'subscriptions'): CommandError =>
+  new CommandError(`ERR limits.bodyBytes has no memory left for so many ${what}: send fewer at a time`);

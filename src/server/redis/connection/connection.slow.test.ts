@@ -50,6 +50,47 @@ it('takes a long pipeline whose answers nobody reads before its end', async () =
   await takesReplies(encoded('GET large').repeat(count), count * lines(`$10000`, value).length);
 });
 
+async function restartWith(bodyBytes: number): Promise<void> {
+  client.close();
+  await redis.server.close();
+  redis = await startRedis(new MemoryNodeApi(), { bodyBytes });
+  client = new TestClient(redis.port);
+}
+
+describe('with little memory', () => {
+  const MIB = 1024 * 1024;
+
+  it('serves a pipeline whose replies would take far more', async () => {
+    await restartWith(32 * MIB);
+    const value = 'x'.repeat(100_000);
+    await client.ask(['SET', 'large', value]);
+    await takesReplies(encoded('GET large').repeat(1000), 1000 * lines('$100000', value).length);
+  });
+
+  it('serves a pipeline whose commands would take far more', async () => {
+    await restartWith(4 * MIB);
+    expect(await client.ask(...Array(20_000).fill('INCR n'))).toMatch(/:20000\r\n$/);
+  });
+
+  it.each([
+    ['DEL', 'keys'],
+    ['SUBSCRIBE', 'subscriptions'],
+  ])('refuses a %s with too many %s, and goes on', async (name, what) => {
+    await restartWith(4 * MIB);
+    const names = Array.from({ length: 20_000 }, (_, index) => `k${index}`);
+    const refusal = `-ERR limits.bodyBytes has no memory left for so many ${what}: send fewer at a time`;
+    expect(await client.ask('SET k0 v', [name, ...names], 'GET k0')).toBe(lines('+OK', refusal, '$1\r\nv'));
+  });
+
+  it('disconnects a blocked client that sends too much, instead of overlooking that it leaves', async () => {
+    await restartWith(4 * MIB);
+    const blocked = new TestClient(redis.port);
+    blocked.socket.write(encoded('BLPOP queue 0') + encoded('GET k').repeat(200_000));
+    await expect.poll(() => blocked.isClosed).toBe(true);
+    expect(await client.ask('RPUSH queue job', 'LPOP queue')).toBe(lines(':1', '$3\r\njob'));
+  });
+});
+
 /** Sends all commands before it reads, and expects replies of `bytes` bytes in total. */
 async function takesReplies(commands: string, bytes: number): Promise<void> {
   const socket = connectTo(redis.port);

@@ -4,7 +4,7 @@ import type { Service } from '../../serving/service.ts';
 import type { Waiter } from '../blocking/waiter.ts';
 import type { WaitingClients } from '../blocking/waiting-clients.ts';
 import type { BlockingCall } from '../commands/blocking-call.ts';
-import { CommandError, notInMulti, unknownCommand } from '../commands/command-error.ts';
+import { CommandError, noMemory, notInMulti, unknownCommand } from '../commands/command-error.ts';
 import { CommandGate } from '../connection/command-gate.ts';
 import type { Session } from '../connection/session.ts';
 import type { SessionCommand } from '../connection/session-commands.ts';
@@ -53,6 +53,8 @@ export interface RunnerDeps {
 export interface Origin extends PushTarget {
   /** The deadline of the command that is being interpreted. */
   deadline(): RequestDeadline;
+  /** Counts memory for that command, until its reply is sent. Returns false if there is no room. */
+  reserve(bytes: number): boolean;
   quit(): void;
   setBlocked(waiter: Waiter | undefined): void;
 }
@@ -110,6 +112,11 @@ export class CommandRunner {
   reject(failure: Failure, done: Done): void {
     if (this.transaction !== undefined) this.transaction.isAborted = true;
     done(failure);
+  }
+
+  /** Counts what the current command is about to take. Errors: {@link CommandError} if the node lacks that memory. */
+  reserve(bytes: number): void {
+    if (!this.origin.reserve(bytes)) throw noMemory('keys');
   }
 
   failureOf(error: unknown): Failure {
@@ -326,6 +333,7 @@ export class CommandRunner {
         "EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command",
       );
     if (transaction === undefined) throw new CommandError('ERR EXEC without MULTI');
+    this.reserve(transaction.heldBytes);
     const publish = this.pubsub.publishing(done, { isInOrder: transaction.hasKeys || watched.size > 0 });
     const parts = transaction.parts(watched, (key, access) => this.targetOf(key, access), publish);
     if (parts.length > 0) this.queue.addAtomic(parts);

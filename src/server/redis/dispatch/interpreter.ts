@@ -1,10 +1,11 @@
+import { OPERATION_BYTES } from '../../serving/operation-window.ts';
 import { CommandError, notInMulti, unknownCommand } from '../commands/command-error.ts';
 import { isLoggedIn } from '../connection/session-commands.ts';
 import type { Done } from '../protocol/reply.ts';
 import { Encoded } from '../protocol/reply.ts';
 import type { CommandRunner } from './command-runner.ts';
 import { COMMANDS, type Command } from './command-table.ts';
-import { checkArity } from './key-rows.ts';
+import { checkArity, keyCountOf } from './key-rows.ts';
 
 /** Looks a command up in the table, checks that the client may send it now, and runs it. Calls `done` exactly once. */
 export function interpret(runner: CommandRunner, [word = '', ...args]: readonly string[], done: Done): void {
@@ -36,6 +37,8 @@ function run(runner: CommandRunner, command: Command | undefined, name: string, 
     if (command === undefined) throw unknownCommand(name);
     if (transaction !== undefined && command.flags.includes('not-in-multi')) throw notInMulti(name);
     checkArity(name, command.arity, args);
+    const keys = command.keys === undefined ? 0 : keyCountOf(command.keys, args);
+    if (keys > 1) runner.reserve(keys * OPERATION_BYTES);
     command.run(runner, args, done, name);
   } catch (error) {
     runner.reject(runner.failureOf(error), done);

@@ -110,6 +110,12 @@ export const KEY_ROWS: Readonly<Record<string, KeyRow>> = {
   ZDIFFSTORE: writes([3, ANY], FIRST_AND_COUNTED, { procedure: combinations.storeScores('DIFF') }),
 };
 
+/** The most keys that a command with these arguments names. */
+export function keyCountOf([first, last, step, countAt]: KeyPositions, args: readonly string[]): number {
+  const placed = first === 0 ? 0 : Math.ceil(((last < 0 ? args.length + 1 + last : last) - first + 1) / step);
+  return Math.min(args.length, placed + (countAt === undefined ? 0 : Number(args[countAt - 1]) || 0));
+}
+
 export function checkArity(name: string, arity: Arity, args: readonly string[]): void {
   if (args.length < arity[0] || args.length > arity[1]) throw new WrongArity(name);
 }

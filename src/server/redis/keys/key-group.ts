@@ -19,7 +19,7 @@ import type { WatchedKey } from './watched-key.ts';
 
 interface Queue {
   readonly deps: GroupDeps;
-  timeLeftMs(deadline: RequestDeadline, addedMs: number): number;
+  timeLeftMs(deadline: RequestDeadline): number;
   write(group: KeyGroup, request: WriteRequest): void;
   ended(group: KeyGroup, isServed: boolean): void;
 }
@@ -44,6 +44,8 @@ export interface WatchOptions {
  * they are a transaction: a command that frees space must not fail because of its neighbour in a pipeline.
  */
 export class KeyGroup implements Work {
+  /** The number of tasks that were added. */
+  size = 0;
   private tasks: Task[] = [];
   /** The tasks after the current one, once they are executed one by one. */
   private later: Task[] | undefined;
@@ -76,7 +78,7 @@ export class KeyGroup implements Work {
   }
 
   add(task: Task): void {
-    this.tasks.push(task);
+    this.size = this.tasks.push(task);
     this.bytes += bytesOf(task.args);
     if (task.command.isWrite) this.isWrite = true;
     else this.reads += weightOfRead(task.command);
@@ -122,7 +124,7 @@ export class KeyGroup implements Work {
   }
 
   private get timeoutMs(): number {
-    return this.queue.timeLeftMs(this.target.deadline, this.addedMs);
+    return this.queue.timeLeftMs(this.target.deadline);
   }
 
   private write(): void {

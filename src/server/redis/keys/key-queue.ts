@@ -1,3 +1,4 @@
+import { Fifo } from '../../../core/fifo.ts';
 import type { StoreError } from '../../../platform/contracts/errors.ts';
 import type { WriteRequest } from '../../../replication/coordinator/api.ts';
 import type { RequestDeadline } from '../../serving/request-deadline.ts';
@@ -21,6 +22,8 @@ export interface AtomicPart {
 
 /** Maximum number of concurrent groups per connection. Their values may be large. */
 const GROUPS_MAX = 64;
+/** With this many tasks, no further command is added. Each may get a large reply, even if they share a group. */
+const TASKS_MAX = 2 * GROUPS_MAX;
 /** Maximum age of a command when it starts, unless the client receives replies meanwhile. */
 const WAIT_MS_MAX = 60_000;
 
@@ -28,13 +31,15 @@ const WAIT_MS_MAX = 60_000;
 interface Stage {
   isWrite: boolean;
   readonly groups: Map<string, KeyGroup>;
-  readonly waiting: Waiting[];
+  readonly waiting: Fifo<Waiting>;
   /** Number of groups that are waiting or in flight. */
   open: number;
 }
 
 interface Waiting {
-  /** `total`: how many run concurrently, which decides their flow. */
+  /** The number of its tasks. */
+  readonly size: number;
+  /** `total`: how many may run concurrently, which decides their flow. */
   wait(total: number): void;
   reject(error: StoreError): void;
 }
@@ -49,6 +54,8 @@ export class KeyQueue {
   /** The first stage is running. */
   private readonly stages: Stage[] = [];
   private running = 0;
+  /** The tasks of all groups that have not ended. */
+  private tasks = 0;
   /** Writes that have started in this event-loop tick. */
   private pendingWrites: { readonly group: KeyGroup; readonly request: WriteRequest }[] = [];
   /** When a request of the connection last succeeded, on the monotonic clock. */
@@ -58,7 +65,11 @@ export class KeyQueue {
 
   /** The number of keys that would start together. */
   get waitingKeys(): number {
-    return this.stages.find(({ open }) => open > 0)?.waiting.length ?? 0;
+    return this.stages.find(({ open }) => open > 0)?.waiting.size ?? 0;
+  }
+
+  get isFull(): boolean {
+    return this.tasks >= TASKS_MAX;
   }
 
   /** Adds the tasks of one command. Call {@link begin} afterwards. */
@@ -69,6 +80,7 @@ export class KeyQueue {
     let stage =
       last !== undefined && (isReading || continues(last, tasks)) ? last : this.newStage(isWrite ? 'write' : 'read');
     stage.isWrite ||= isWrite;
+    this.tasks += tasks.length;
     for (const task of tasks) {
       const keyId = keyIdOf(task.target);
       let group = stage.groups.get(keyId);
@@ -86,6 +98,7 @@ export class KeyQueue {
     for (const { target, tasks, watch } of parts) {
       const group = this.addGroup(stage, keyIdOf(target), target, watch);
       for (const task of tasks) group.add(task);
+      this.tasks += tasks.length;
     }
   }
 
@@ -105,7 +118,8 @@ export class KeyQueue {
       });
     };
     const stage = this.newStage('write');
-    stage.open = stage.waiting.push({ wait, reject: (error) => done(failureOf(error, false)) });
+    stage.waiting.push({ size: 0, wait, reject: (error) => done(failureOf(error, false)) });
+    stage.open++;
   }
 
   /**
@@ -113,14 +127,13 @@ export class KeyQueue {
    * whole timeout, because a shorter one could leave it half done.
    */
   addExclusiveWrite(deadline: RequestDeadline, work: () => Promise<Reply>, done: (reply: Reply) => void): void {
-    const addedMs = this.deps.service.options.clock.monotonicMs();
-    this.addExclusive(async () => (this.timeLeftMs(deadline, addedMs) < 1 ? failureOf(LATE, false) : work()), done);
+    this.addExclusive(async () => (this.timeLeftMs(deadline) < 1 ? failureOf(LATE, false) : work()), done);
   }
 
   /** The timeout of a command that begins now. If it is below 1, a write must not begin (rule no-late-writes). */
-  timeLeftMs(deadline: RequestDeadline, addedMs: number): number {
+  timeLeftMs(deadline: RequestDeadline): number {
     const { clock, limits } = this.deps.service.options;
-    const leftMs = WAIT_MS_MAX - (clock.monotonicMs() - Math.max(addedMs, this.servedMs));
+    const leftMs = WAIT_MS_MAX - (clock.monotonicMs() - Math.max(deadline.readMs, this.servedMs));
     return deadline.leftForCommand(Math.min(limits.requestTimeoutMs, leftMs));
   }
 
@@ -136,22 +149,25 @@ export class KeyQueue {
   begin(): void {
     const { deps } = this;
     while (this.stages[0]?.open === 0) this.stages.shift();
-    const waiting = this.stages[0]?.waiting ?? [];
-    if (waiting.length === 0 || this.running >= GROUPS_MAX) return;
+    const waiting = this.stages[0]?.waiting;
+    if (waiting === undefined || waiting.size === 0 || this.running >= GROUPS_MAX) return;
     const hasCapacity = deps.hasCapacity('any');
     // All unsent replies may be waiting for the oldest command, so they must not delay it.
     if (!hasCapacity && !(this.running === 0 && deps.hasCapacity('oldest'))) return;
-    const next = waiting.splice(0, hasCapacity ? GROUPS_MAX - this.running : 1);
+    const total = this.running + waiting.size;
+    const next = waiting.shiftMany(hasCapacity ? GROUPS_MAX - this.running : 1);
     this.running += next.length;
-    const total = this.running;
     for (const one of next) one.wait(total);
   }
 
   /** Replies with the error to everything that has not started. */
   reject(error: StoreError): void {
     for (const stage of this.stages) {
-      stage.open -= stage.waiting.length;
-      for (const one of stage.waiting.splice(0)) one.reject(error);
+      stage.open -= stage.waiting.size;
+      for (const one of stage.waiting.shiftMany(stage.waiting.size)) {
+        this.tasks -= one.size;
+        one.reject(error);
+      }
     }
   }
 
@@ -162,6 +178,7 @@ export class KeyQueue {
   ended(group: KeyGroup | undefined, isServed: boolean): void {
     if (isServed) this.servedMs = this.deps.service.options.clock.monotonicMs();
     this.running--;
+    this.tasks -= group?.size ?? 0;
     const [stage] = this.stages;
     if (stage !== undefined) {
       stage.open--;
@@ -178,7 +195,7 @@ export class KeyQueue {
   }
 
   private newStage(kind: 'read' | 'write'): Stage {
-    const stage = { isWrite: kind === 'write', groups: new Map(), waiting: [], open: 0 };
+    const stage = { isWrite: kind === 'write', groups: new Map(), waiting: new Fifo<Waiting>(), open: 0 };
     this.stages.push(stage);
     return stage;
   }

@@ -1,5 +1,7 @@
+import { OPERATION_BYTES } from '../../serving/operation-window.ts';
 import { CommandError, crossSlot } from '../commands/command-error.ts';
 import { type Done, type Failure, NULL_ARRAY, type Reply } from '../protocol/reply.ts';
+import { ARGUMENT_BYTES } from '../protocol/request-parser.ts';
 import type { KeyPlan, KeyStep } from './key-plan.ts';
 import type { AtomicPart } from './key-queue.ts';
 import { bytesOf, keyIdOf, type Target, type Task } from './task.ts';
@@ -12,9 +14,6 @@ export interface Watch {
 
 /** A connection's watched keys, by {@link keyIdOf} their target: the client may select another database meanwhile. */
 export type Watches = ReadonlyMap<string, Watch>;
-
-/** Approximate overhead of a step. */
-const STEP_BYTES = 100;
 
 /** The commands that a connection has queued between `MULTI` and `EXEC`. */
 export class Transaction {
@@ -30,8 +29,8 @@ export class Transaction {
 
   add(plan: KeyPlan, bytes = 0): void {
     this.plans.push(plan);
-    this.heldBytes += STEP_BYTES + bytes;
-    for (const { key, args } of plan.steps) this.heldBytes += STEP_BYTES + key.length + bytesOf(args);
+    this.heldBytes += Math.max(1, plan.steps.length) * OPERATION_BYTES + bytes;
+    for (const { key, args } of plan.steps) this.heldBytes += key.length + ARGUMENT_BYTES * args.length + bytesOf(args);
   }
 
   /**

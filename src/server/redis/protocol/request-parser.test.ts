@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { runs } from '../../../../test/support/times.ts';
-import { ProtocolError, type Request, type RequestLimits, RequestParser } from './request-parser.ts';
+import { ARGUMENT_BYTES, ProtocolError, type Request, type RequestLimits, RequestParser } from './request-parser.ts';
 
 const LIMITS: RequestLimits = { arguments: 8, bytes: 64 };
 
@@ -15,7 +15,7 @@ function parse(pieces: readonly string[], limits = LIMITS): { requests: Request[
   const parser = new RequestParser(limits);
   const requests: Request[] = [];
   try {
-    for (const piece of pieces) parser.push(bytes(piece), (request) => requests.push(request));
+    for (const piece of pieces) parser.push(bytes(piece), (request) => requests.push(request) > 0);
     return { requests };
   } catch (error) {
     if (!(error instanceof ProtocolError)) throw error;
@@ -101,11 +101,12 @@ it('never holds more than its limits, and fails only as a protocol does, whateve
       const take = (request: Request) => {
         expect(request?.length ?? 1).toBeLessThanOrEqual(LIMITS.arguments);
         expect(request?.join('').length ?? 0).toBeLessThanOrEqual(LIMITS.bytes);
+        return true;
       };
       try {
         for (const piece of pieces) {
           parser.push(bytes(piece), take);
-          expect(parser.heldBytes).toBeLessThanOrEqual(2 * LIMITS.bytes + 64);
+          expect(parser.heldBytes).toBeLessThanOrEqual(2 * LIMITS.bytes + 64 + ARGUMENT_BYTES * LIMITS.arguments);
         }
       } catch (error) {
         expect(error).toBeInstanceOf(ProtocolError);
@@ -115,17 +116,33 @@ it('never holds more than its limits, and fails only as a protocol does, whateve
   );
 });
 
+it('stops after any command, and continues with the rest, however the input is split', () => {
+  const input = `${encoded('GET', 'a')}PING\r\n\r\n${encoded('SET', 'a', 'x'.repeat(100))}${encoded('GET', 'b')}`;
+  for (let cut = 0; cut <= input.length; cut++) {
+    const parser = new RequestParser(LIMITS);
+    const requests: Request[] = [];
+    for (const piece of [input.slice(0, cut), input.slice(cut)]) {
+      for (let rest: Buffer | undefined = bytes(piece); rest !== undefined; ) {
+        const before = requests.length;
+        rest = parser.push(rest, (request) => requests.push(request) < 0);
+        expect(requests.length - before).toBeLessThanOrEqual(1);
+      }
+    }
+    expect(requests).toEqual([['GET', 'a'], ['PING'], undefined, ['GET', 'b']]);
+  }
+});
+
 describe('takes no memory for what was only announced:', () => {
   it('a long argument', () => {
     const parser = new RequestParser({ arguments: 8, bytes: 1e9 });
-    parser.push(bytes('*2\r\n$3\r\nGET\r\n$500000000\r\nabc'), () => {});
+    parser.push(bytes('*2\r\n$3\r\nGET\r\n$500000000\r\nabc'), () => true);
     expect(parser.heldBytes).toBeLessThan(100);
   });
 
   it('a command over the limit, which is passed over', () => {
     const parser = new RequestParser(LIMITS);
     const requests: Request[] = [];
-    const take = (request: Request) => requests.push(request);
+    const take = (request: Request) => requests.push(request) > 0;
     parser.push(bytes(`*2\r\n$3\r\nSET\r\n$1000000\r\n`), take);
     for (let i = 0; i < 1000; i++) {
       parser.push(Buffer.alloc(1000, 'x'), take);

@@ -15,10 +15,16 @@ export class ProtocolError extends Error {
 /** A command, or undefined if it exceeded the size limit. */
 export type Request = readonly string[] | undefined;
 
+/** Gets a command, and returns whether to parse the next one. */
+type Take = (request: Request) => boolean;
+
 /** A line has a type character and a number of up to 10 digits. */
 const LINE_CHARS_MAX = 32;
 /** Larger announced lengths are a protocol error, as in Redis. */
 const ANNOUNCED_BYTES_MAX = 512 * 1024 * 1024;
+
+/** The approximate memory of an argument, without its characters. */
+export const ARGUMENT_BYTES = 40;
 
 const NOTHING = Buffer.alloc(0);
 const ASTERISK = 0x2a;
@@ -43,34 +49,46 @@ export class RequestParser {
   private neededBytes = 1;
   private missing = 0;
   private args: string[] = [];
+  /** The memory that `args` take. */
+  private argsBytes = 0;
   /** Total announced length of the arguments so far. */
   private announcedBytes = 0;
   private isTooLong = false;
   /** The length of the current argument, once its length line has been read. */
   private length: number | undefined;
   private bytesToSkip = 0;
+  /** What `take` has returned last. */
+  private continues = true;
 
   constructor(public limits: RequestLimits) {}
 
-  get heldBytes(): number {
-    let bytes = this.buffer.length;
-    for (const arg of this.args) bytes += arg.length;
-    return bytes;
+  /** How many arguments of an incomplete command have arrived. */
+  get argumentCount(): number {
+    return this.args.length;
   }
 
-  /** Calls `take` with each complete command. Errors: {@link ProtocolError}, after the commands before it. */
-  push(chunk: Buffer, take: (request: Request) => void): void {
+  get heldBytes(): number {
+    return this.buffer.length + this.argsBytes;
+  }
+
+  /**
+   * Calls `take` with each complete command. If that returns false, it stops there, and returns the rest of the input,
+   * which must be pushed next. Errors: {@link ProtocolError}, after the commands before it.
+   */
+  push(chunk: Buffer, take: Take): Buffer | undefined {
     const skipped = Math.min(this.bytesToSkip, chunk.length);
     this.bytesToSkip -= skipped;
     const fresh = skipped === 0 ? chunk : chunk.subarray(skipped);
     const isEnough = this.waitingBytes + fresh.length >= this.neededBytes;
     // Most commands arrive whole, and are parsed in place.
     const all = isEnough && this.waitingBytes === 0 ? fresh : this.append(fresh);
-    if (!isEnough) return;
+    if (!isEnough) return undefined;
+    this.continues = true;
     const rest = all.subarray(this.read(all, take));
     this.waitingBytes = 0;
-    if (rest.length > 0) this.append(rest);
+    if (rest.length > 0 && this.continues) this.append(rest);
     else this.buffer = NOTHING;
+    return rest.length > 0 && !this.continues ? rest : undefined;
   }
 
   /** Returns the buffer's content. It doubles when full, so even single bytes are copied only a few times. */
@@ -87,7 +105,7 @@ export class RequestParser {
   }
 
   /** Returns the offset of the unparsed rest, and sets how many bytes are needed to continue. */
-  private read(all: Buffer, take: (request: Request) => void): number {
+  private read(all: Buffer, take: Take): number {
     let at = 0;
     for (;;) {
       if (this.missing === 0 && this.length === undefined && all[at] !== ASTERISK && at < all.length) {
@@ -119,13 +137,14 @@ export class RequestParser {
           if (all[next - 2] !== CR || all[next - 1] !== LF)
             throw new ProtocolError('an argument is longer than announced');
           this.args.push(all.toString('latin1', at, next - 2));
+          this.argsBytes += ARGUMENT_BYTES + this.length;
           at = next;
         }
         this.length = undefined;
         this.missing--;
       }
       if (this.missing === 0 && (this.args.length > 0 || this.isTooLong)) this.end(take);
-      if (at === all.length) {
+      if (at === all.length || !this.continues) {
         this.neededBytes = 1;
         return at;
       }
@@ -133,7 +152,7 @@ export class RequestParser {
   }
 
   /** Returns the offset of the next line, or -1 if this one is incomplete. */
-  private readLine(all: Buffer, at: number, take: (request: Request) => void): number {
+  private readLine(all: Buffer, at: number, take: Take): number {
     const bytesMax = Math.min(INLINE_BYTES_MAX, this.limits.bytes);
     const end = all.subarray(at, at + bytesMax).indexOf(LF);
     if (end < 0 && all.length - at < bytesMax) return -1;
@@ -141,7 +160,7 @@ export class RequestParser {
     const words = wordsIn(all.toString('latin1', at, at + end));
     if (typeof words === 'string') throw new ProtocolError(words);
     if (words.length > this.limits.arguments) throw this.tooMany();
-    if (words.length > 0) take(words);
+    if (words.length > 0) this.continues = take(words);
     return at + end + 1;
   }
 
@@ -168,14 +187,16 @@ export class RequestParser {
     if (this.announcedBytes <= this.limits.bytes) return;
     this.isTooLong = true;
     this.args = [];
+    this.argsBytes = 0;
   }
 
-  private end(take: (request: Request) => void): void {
+  private end(take: Take): void {
     const request = this.isTooLong ? undefined : this.args;
     this.args = [];
+    this.argsBytes = 0;
     this.announcedBytes = 0;
     this.isTooLong = false;
-    take(request);
+    this.continues = take(request);
   }
 }
 

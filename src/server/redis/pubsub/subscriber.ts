@@ -1,6 +1,7 @@
 import { StoreError } from '../../../platform/contracts/errors.ts';
+import { LARGE_SHARE, SMALL_BYTES } from '../../serving/body-budget.ts';
 import type { Service } from '../../serving/service.ts';
-import { CommandError } from '../commands/command-error.ts';
+import { CommandError, noMemory } from '../commands/command-error.ts';
 import { glob } from '../commands/glob.ts';
 import type { Session } from '../connection/session.ts';
 import { Encoded, encodeReply, Push, type Reply, type RespVersion } from '../protocol/reply.ts';
@@ -43,6 +44,8 @@ export class Subscriber implements Receiver {
     const user = channelUserOf(this.session);
     if (this.user !== undefined && (this.user.bucket !== user.bucket || this.user.token !== user.token))
       throw new CommandError('ERR this connection has subscriptions of another login: unsubscribe first');
+    const bytes = names.reduce((sum, name) => sum + bytesOf(kind, name), 0);
+    if (bytes > SMALL_BYTES && !this.service.budget.makeRoom(bytes, LARGE_SHARE)) throw noMemory('subscriptions');
     for (const name of names) this.check(user, kind, name);
     this.user ??= user;
     const added: string[] = [];

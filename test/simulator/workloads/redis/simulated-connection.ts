@@ -16,7 +16,7 @@ const servers = new WeakMap<Serving, ConnectionDeps>();
 
 function startServer({ id, options }: Machine, serving: Serving): ConnectionDeps {
   const { api, ports } = serving;
-  const limits = configuredLimits(options.config, Infinity);
+  const limits = configuredLimits(options.config, { openFilesMax: Infinity, heapBytesMax: Infinity });
   const tickBudget = new TickBudget(ports.clock);
   const service = new Service({
     ...ports,
