@@ -29,7 +29,7 @@ export const ADMISSION_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a turn costs the same for all work',
     file: 'server/serving/admission/admission-control.js',
-    find: 'level.turns.charge(flow, cost)',
+    find: 'level.turns.charge(flow, this.costOf(demand, flow))',
     replace: 'level.turns.charge(flow, 1)',
     ...FAIR,
   },

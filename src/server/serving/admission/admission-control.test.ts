@@ -253,6 +253,50 @@ describe('seats', () => {
     expect(large.waitsMs).toEqual([0, 3 * LEASE_MS]);
   });
 
+  describe('on an idle node whose peers are slow', () => {
+    const ITEM = itemsDemand('b', 1, 1000);
+
+    /** The peers finish one piece of work after the other. Returns how long each took, once it had started. */
+    async function durationsOf(demand: Demand, count: number, eachMs: number, linkMs = 0) {
+      const { control, pass, time } = startNode({ lateMs: 0, idleShare: 0.9, peerMs: linkMs });
+      const durationsMs: number[] = [];
+      let busyUntilMs = 0;
+      const start = (permit: Permit): void => {
+        busyUntilMs = Math.max(busyUntilMs, time.monotonicMs()) + eachMs;
+        const durationMs = busyUntilMs + 3 * linkMs - time.monotonicMs();
+        time.after(durationMs, () => {
+          durationsMs.push(durationMs);
+          permit.release();
+        });
+      };
+      for (let i = 0; i < count; i++) control.schedule(demand, { start });
+      await pass(1.1 * count * eachMs + 10 * linkMs);
+      return durationsMs;
+    }
+
+    test.each([
+      ['items', ITEM, 10_000, 1, 0],
+      ['items over long links', ITEM, 20_000, 0.2, 100],
+      ['large values', keyDemand('b', 1 << 20), 30, 400, 0],
+    ])('%s keep the peers busy, and none takes as long as its timeout', async (_, demand, count, eachMs, linkMs) => {
+      const durationsMs = await durationsOf(demand, count, eachMs, linkMs);
+      expect(durationsMs).toHaveLength(count);
+      expect(Math.max(...durationsMs)).toBeLessThan(2000);
+    });
+
+    test('items that hang hold up no other bucket, and their own only for a while', async () => {
+      const { client, pass } = startNode({ lateMs: 0 });
+      client(ITEM, 60_000).send(512);
+      await pass(100);
+      const [own, other] = [client(ITEM, 1), client(itemsDemand('other', 1, 1000), 1)];
+      own.send();
+      other.send();
+      await pass(2500);
+      expect(other.waitsMs[0]).toBeLessThan(LEASE_MS);
+      expect(own.waitsMs).toHaveLength(1);
+    });
+  });
+
   test('an idle node sets no timer', async () => {
     const { client, pass, time } = startNode();
     client(keyDemand('b'), 5).send(100);

@@ -3,6 +3,7 @@ import { StoreError } from '../../../platform/contracts/errors.ts';
 import { type Demand, ITEM_COST, SMALL_COST_MAX } from './demand.ts';
 import { Flow } from './flow.ts';
 import { type Lateness, type LoopDeps, LoopMonitor } from './loop-monitor.ts';
+import { PeerPace, type Running } from './peer-pace.ts';
 import { BUSY_LEASE_MS, type Lease, Seats } from './seats.ts';
 import { Turns } from './turns.ts';
 import type { NewRequest, Permit, Waiting, WaitingRequest, Work } from './work.ts';
@@ -56,14 +57,15 @@ const flowName = ({ kind, bucket }: Demand): string => `${RULES[kind].waitsWith 
  * 1. Work takes seats by its cost. Small requests and bulk work have separate {@link Seats}, like the priority levels
  *    of Kubernetes' API Priority and Fairness, so a small request never waits for the end of a scan.
  * 2. Without a free seat, work waits in its {@link Flow}. Flows take {@link Turns}; one that is alone gets all seats.
- * 3. Only a {@link NewRequest} is rejected, and only because of the queue of its own flow. `RULES` says when.
+ * 3. Bulk work also keeps to the {@link PeerPace} of its flow, so it becomes slower instead of timing out.
+ * 4. Only a {@link NewRequest} is rejected, and only because of the queue of its own flow. `RULES` says when.
  */
 export class AdmissionControl {
   /** The number of requests that were rejected because they had waited. */
   rejected = 0;
   private readonly small: Level;
   private readonly bulk: Level;
-  /** Only flows that have recently had to wait, or whose work has cost more than its demand. */
+  /** Only flows that have recently had to wait, are paced, or whose work has cost more than its demand. */
   private readonly flows = new Map<string, Flow>();
   private readonly loop: LoopMonitor;
   private bulkStepCost = 0;
@@ -91,7 +93,9 @@ export class AdmissionControl {
   tryAdmit(demand: Demand): Permit | undefined {
     const level = this.levelOf(demand);
     if (this.isHeld || !this.mayStart(level) || !level.turns.isEmpty) return undefined;
-    return this.newPermit(level, demand, this.costOf(demand, this.knownFlow(demand)));
+    const flow = demand.isPaced ? this.flowOf(demand) : this.knownFlow(demand);
+    if (flow !== undefined && (flow.size > 0 || flow.pace.freeCost === 0)) return undefined;
+    return this.newPermit(level, demand, flow);
   }
 
   /** Starts or rejects the request later. Call it only if {@link tryAdmit} has failed. */
@@ -162,6 +166,11 @@ export class AdmissionControl {
   /** @internal For {@link HeldSeats}. */
   released(held: HeldSeats, measuredCost: number): void {
     const { sharing, workedMs } = this.loop;
+    if (held.paced !== undefined) {
+      const { flow, running, cost } = held.paced;
+      flow.pace.finish(running, cost);
+      this.bulk.turns.addReady(flow);
+    }
     const keptMs = RULES[held.demand.kind].hasAftermath ? sharing * AFTERMATH * (workedMs - held.lease.fromMs) : 0;
     if (keptMs < 1) this.free(held, measuredCost);
     else this.deps.clock.after(Math.min(BUSY_LEASE_MS, keptMs), () => this.free(held, measuredCost));
@@ -194,7 +203,7 @@ export class AdmissionControl {
     this.loop.keepAwake();
     let flow = this.knownFlow(demand);
     if (flow === undefined) {
-      flow = new Flow(this.loop.workedMs);
+      flow = new Flow(this.loop.workedMs, new PeerPace(this.loop.workedMs, this.deps.waits.nearestPeerMs()));
       this.flows.set(flowName(demand), flow);
     }
     flow.usedMs = this.loop.workedMs;
@@ -205,14 +214,16 @@ export class AdmissionControl {
     return level.seats.hasFree && (level === this.small || this.bulkStepCost < BULK_STEP_COST);
   }
 
-  private newPermit(level: Level, demand: Demand, cost: number): Permit {
+  private newPermit(level: Level, demand: Demand, flow: Flow | undefined): Permit {
+    const cost = this.costOf(demand, flow);
     if (level === this.bulk) {
       if (this.bulkStepCost === 0) void this.deps.tickBudget.nextStep().then(this.beginBulkStep);
       this.bulkStepCost += cost;
     }
     this.loop.noteWork(demand, cost);
     const count = this.seatsFor(demand, cost);
-    return new HeldSeats(this, demand, level.seats.take(count), count);
+    const paced = demand.isPaced && flow !== undefined ? { flow, running: flow.pace.start(cost), cost } : undefined;
+    return new HeldSeats(this, demand, level.seats.take(count), count, paced);
   }
 
   private seatsFor({ kind }: Demand, cost: number): number {
@@ -244,11 +255,10 @@ export class AdmissionControl {
     const next = flow.takeBegun(this.loop.workedMs) ?? this.awaitedRequest(flow);
     if (next === undefined) return true;
     const { demand, work, sinceMs } = next;
-    const cost = this.costOf(demand, flow);
     const waitedMs = this.loop.workedMs - sinceMs;
-    level.turns.charge(flow, cost);
+    level.turns.charge(flow, this.costOf(demand, flow));
     if (waitedMs >= LONG_WAIT_MS) this.report(demand, 'delayed', waitedMs);
-    work.start(this.newPermit(level, demand, cost));
+    work.start(this.newPermit(level, demand, flow));
     return true;
   }
 
@@ -273,7 +283,7 @@ export class AdmissionControl {
     this.adapt(this.small, lateness.small);
     this.adapt(this.bulk, lateness.bulk);
     if (this.flows.size > 0 || !this.small.seats.isUnused || !this.bulk.seats.isUnused) this.loop.keepAwake();
-    if (this.loop.workedMs - this.sweptMs >= SWEEP_MS) this.rejectOverdue();
+    if (this.loop.workedMs - this.sweptMs >= SWEEP_MS) this.sweep();
     this.dispatch();
   }
 
@@ -282,12 +292,15 @@ export class AdmissionControl {
     seats.poll(workedMs, { isLate, needsShortTicks: needForShortTicks > 1 / 2, isWanted: !turns.isEmpty });
   }
 
-  private rejectOverdue(): void {
+  private sweep(): void {
     const { flows } = this;
     const { workedMs } = this.loop;
     const elapsedMs = workedMs - this.sweptMs;
     this.sweptMs = workedMs;
-    for (const [name, flow] of flows) if (flow.size === 0 && workedMs - flow.usedMs > IDLE_FLOW_MS) flows.delete(name);
+    for (const [name, flow] of flows) {
+      if (flow.pace.sweep(workedMs, elapsedMs)) this.bulk.turns.addReady(flow);
+      if (flow.size === 0 && flow.pace.isIdle && workedMs - flow.usedMs > IDLE_FLOW_MS) flows.delete(name);
+    }
     const all = [...flows.values()];
     const waiting = all.filter(({ requestsCost }) => requestsCost > 0);
     const spared = Math.ceil(SPARED_REQUESTS / waiting.length);
@@ -304,6 +317,7 @@ class HeldSeats implements Permit {
     readonly demand: Demand,
     readonly lease: Lease,
     readonly count: number,
+    readonly paced: { readonly flow: Flow; readonly running: Running; readonly cost: number } | undefined,
   ) {}
 
   release(measuredCost = 0): void {

@@ -13,6 +13,8 @@ export interface Demand {
   readonly cost: number;
   /** The request takes this turn before its size is known, so its work may then belong to another flow. */
   readonly isPreliminary?: true;
+  /** Bulk work that waits for other nodes, and must not start faster than they finish it. */
+  readonly isPaced?: boolean;
 }
 
 const VALUE_BYTES_PER_SEAT = 16 * 1024;
@@ -34,7 +36,7 @@ export const costOfScript = (steps: number): number => Math.floor(steps / SCRIPT
 
 export function keyDemand(bucket: string, sentBytes = 0): Demand {
   const cost = 1 + costOfBytes(sentBytes);
-  return { bucket, kind: cost > SMALL_COST_MAX ? 'large-values' : 'keys', cost };
+  return cost > SMALL_COST_MAX ? { bucket, kind: 'large-values', cost, isPaced: true } : { bucket, kind: 'keys', cost };
 }
 
 /** Parsing a batch. Its items are admitted one by one afterwards. */
@@ -55,7 +57,8 @@ export function commandsDemand(bucket: string, keys: number): Demand {
 
 /** `count` keys of a batch, command or pipeline that has `total` keys. */
 export function itemsDemand(bucket: string, count: number, total: number, sentBytes = 0): Demand {
-  if (total > FEW_KEYS_MAX) return { bucket, kind: 'batches', cost: count * ITEM_COST + costOfBytes(sentBytes) };
+  if (total > FEW_KEYS_MAX)
+    return { bucket, kind: 'batches', cost: count * ITEM_COST + costOfBytes(sentBytes), isPaced: true };
   const single = keyDemand(bucket, sentBytes);
   if (total <= 1 || single.kind !== 'keys') return single;
   return { bucket, kind: 'few-keys', cost: count + costOfBytes(sentBytes) };
@@ -73,7 +76,8 @@ export function patchDemand(
   keys: Pick<KeyApi, 'expectsLargePatches'>,
 ): Demand {
   const isLarge = total <= FEW_KEYS_MAX && (sentBytes >= PATCH_STEP_BYTES || keys.expectsLargePatches(bucket));
-  return { bucket, kind: isLarge ? 'large-values' : itemsDemand(bucket, 1, total).kind, cost: SMALL_COST_MAX };
+  if (isLarge) return { bucket, kind: 'large-values', cost: SMALL_COST_MAX, isPaced: true };
+  return { ...itemsDemand(bucket, 1, total), cost: SMALL_COST_MAX };
 }
 
 export function listingDemand(request: ListKeysRequest, keys: Pick<KeyApi, 'isIndexed'>): Demand {

@@ -1,4 +1,6 @@
 import { Fifo } from '../../../core/fifo.ts';
+import { ITEM_COST } from './demand.ts';
+import type { PeerPace } from './peer-pace.ts';
 import type { Waiting, WaitingRequest } from './work.ts';
 import { longestWaitMs, RULES } from './work-kinds.ts';
 
@@ -35,7 +37,15 @@ export class Flow {
   private readonly requests = new Fifo<WaitingRequest>();
   private readonly begun = new Fifo<Waiting>();
 
-  constructor(public usedMs: number) {}
+  constructor(
+    public usedMs: number,
+    readonly pace: PeerPace,
+  ) {}
+
+  /** How many pieces of work may take a turn now, at most. */
+  get readyCount(): number {
+    return Math.min(this.size, Math.ceil(this.pace.freeCost / ITEM_COST));
+  }
 
   get size(): number {
     return this.requests.size + this.begun.size;

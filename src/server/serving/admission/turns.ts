@@ -11,7 +11,7 @@ import type { Flow } from './flow.ts';
  */
 export class Turns {
   private readonly round = new Fifo<Flow>();
-  /** A flow's earliest entries are void if it has more of them than work. */
+  /** A flow's earliest entries are void if it has more of them than work that is ready. */
   private readonly arrivals = new Fifo<Flow>();
   /** How much more cost has started in rounds than by arrival. */
   private leadOfRounds = 0;
@@ -29,6 +29,12 @@ export class Turns {
     this.joinRound(flow);
   }
 
+  /** Call it when the flow's pace allows more. Work that had to wait for that counts as arriving now. */
+  addReady(flow: Flow): void {
+    while (flow.arrivals < flow.readyCount) this.add(flow);
+    if (flow.readyCount > 0) this.joinRound(flow);
+  }
+
   /** The flow whose turn it is. Call {@link charge} if its work starts. */
   current(): Flow | undefined {
     return this.leadOfRounds > 0 ? this.oldest() : this.nextInRound();
@@ -43,7 +49,7 @@ export class Turns {
 
   private oldest(): Flow | undefined {
     for (let flow = this.arrivals.first; flow !== undefined; flow = this.arrivals.first) {
-      if (flow.arrivals <= flow.size) return flow;
+      if (flow.arrivals <= flow.readyCount) return flow;
       flow.arrivals--;
       this.arrivals.shift();
     }
@@ -59,10 +65,10 @@ export class Turns {
 
   private nextInRound(): Flow | undefined {
     for (let flow = this.round.first; flow !== undefined; flow = this.round.first) {
-      if (flow.size > 0 && flow.credit > 0) return flow;
+      if (flow.readyCount > 0 && flow.credit > 0) return flow;
       this.round.shift();
       flow.isInRound = false;
-      if (flow.size > 0) this.joinRound(flow);
+      if (flow.readyCount > 0) this.joinRound(flow);
     }
     return undefined;
   }
