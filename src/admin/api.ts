@@ -55,6 +55,7 @@ export interface NodeApi {
   convertingBuckets(): readonly string[];
   /** The effective properties of a bucket: its own, with the cluster's as defaults. */
   bucket(bucket: string): EffectiveProperties;
+  ownProperties(bucket: string): BucketProperties;
   consistency(bucket: string): Consistency;
   /** Whether the bucket is being deleted, or may have been after that epoch. */
   mayBeDeleted(bucket: string, since: Epoch): boolean;

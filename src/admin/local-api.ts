@@ -232,6 +232,10 @@ export class LocalApi implements NodeApi {
     return this.management.effectiveProperties(bucket);
   }
 
+  ownProperties(bucket: string): BucketProperties {
+    return this.management.ownProperties(bucket);
+  }
+
   nowMs(): number {
     return Math.floor(this.deps.peerClocks.nowMs());
   }

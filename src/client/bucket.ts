@@ -2,10 +2,10 @@ import type { DeletionView, EffectiveProperties } from '../admin/api.ts';
 import type { BucketProperties } from '../core/cluster/bucket-properties.ts';
 import type { UsageOfBucket } from '../replication/coordinator/api.ts';
 import { checkOptions, namesOf, rejectUnknown, type SignalOption } from './call-options.ts';
-import type { ClientCalls } from './client-calls.ts';
+import { type ClientCalls, queryString } from './client-calls.ts';
 import { badOption, type ClientError } from './client-error.ts';
 import { type BucketChanges, PropertyChange } from './property-change.ts';
-import { documentOf } from './requests/response.ts';
+import { documentOf, jsonOf, problemOf } from './requests/response.ts';
 
 export interface ConfigureOptions extends SignalOption {
   /**
@@ -41,6 +41,22 @@ export class Bucket {
       'conflict',
       'valueBytes',
     ]);
+  }
+
+  /**
+   * Only the properties that were set for this bucket. It needs no `admin` right, but `read` on the bucket or on
+   * `prefix`. Undefined if the node does not send them.
+   */
+  async ownProperties(
+    options: SignalOption & { readonly prefix?: string | undefined } = {},
+  ): Promise<BucketProperties | undefined> {
+    checkOptions(options, 'signal', ['prefix']);
+    const { prefix, signal } = options;
+    const path = `/v1/kv/${this.name}${queryString({ prefix, limit: 1 })}`;
+    const response = await this.calls.send({ method: 'GET', path, use: { bucket: this.name }, signal });
+    if (response.status !== 200) throw problemOf(response);
+    const header = response.headers.get('quorate-properties');
+    return header === undefined ? undefined : (jsonOf({ body: Buffer.from(header) }) as BucketProperties);
   }
 
   /** The numbers of keys and bytes, and how exact they are. No key is read for them. */

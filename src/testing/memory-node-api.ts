@@ -292,6 +292,10 @@ export class MemoryNodeApi implements admin.NodeApi, api.KeyApi {
     };
   }
 
+  ownProperties(bucket: string): BucketProperties {
+    return this.properties.get(bucket) ?? {};
+  }
+
   async putBucket(bucket: string, properties: BucketProperties): Promise<readonly NodeId[]> {
     this.version++;
     this.properties.set(bucket, properties);

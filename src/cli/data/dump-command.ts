@@ -11,6 +11,7 @@ import type { UrlOptions } from '../remote-command.ts';
 import { forTerminal, LiveLines, print, say } from '../terminal.ts';
 import { bulkClientOf } from './bulk-client.ts';
 import { withPieces } from './dump-pieces.ts';
+import { LINE_END, propertiesAdder } from './dump-properties.ts';
 import { dumpTable } from './dump-table.ts';
 import { requireBucket } from './empty-dump.ts';
 import { exitCodeOf } from './list-command.ts';
@@ -52,8 +53,6 @@ export async function dump(bucket: string, options: DumpOptions): Promise<number
   });
 }
 
-const LINE_END = '}\n';
-
 /**
  * Writes a line for each key or piece, in the format of `quorate load` and in byte order of the keys, so that dumps can be
  * compared. The end of the latest line is held back until more follows or the dump is complete. So an interrupted dump
@@ -79,16 +78,20 @@ async function dumpLines(
     return write(all.subarray(0, -LINE_END.length));
   };
   try {
+    const properties = await client.bucket(bucket).ownProperties({ prefix });
+    const withProperties = propertiesAdder(properties);
     const pages = client.lines(bucket, { prefix, r: 'quorum', values: true, timeoutMs: BULK_TIMEOUT_MS });
     for await (const { lines, count, complete } of pages) {
       for await (const some of withPieces(client, bucket, withoutEtags(lines)))
-        if (!(await writePage(some))) return exitCodeOf(isComplete);
+        if (!(await writePage(withProperties(some)))) return exitCodeOf(isComplete);
       keys += count;
       isComplete &&= complete;
       // On a terminal it would be mixed with the lines.
       if (!isTerminal) status.show([`dumping ${bucket}: ${rateText(keys, (performance.now() - beganMs) / 1000)}`]);
     }
     await write(heldBack);
+    if (properties === undefined && keys > 0)
+      say(`warning: the dump lacks the properties of ${bucket}, because the node did not send them: upgrade it`);
   } finally {
     status.show([]);
   }

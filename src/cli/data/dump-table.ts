@@ -1,6 +1,7 @@
 import type { ListedEntry } from '../../client/many-keys/listing.ts';
 import type { Sibling } from '../../client/results.ts';
 import { isJsonObject, parseExact, stringifyExact } from '../../core/text/exact-json.ts';
+import { typeOfPlain } from '../../features/collections/types/json-form.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import { EXIT } from '../exit-codes.ts';
 import { escapeFormula } from '../load/formula-escape.ts';
@@ -102,12 +103,14 @@ const isLoadable = (name: string): boolean => name !== '' && name === name.trim(
 
 function kindOf([first, another]: readonly Sibling[]): string {
   if (another !== undefined) return 'siblings';
-  return first?.tooLarge === undefined ? 'binary values' : 'large collections';
+  return first !== undefined && isCollection(first) ? 'Redis collections' : 'binary values';
 }
 
-/** Undefined for siblings, binary values and large collections. */
+const isCollection = ({ contentType }: Sibling): boolean => typeOfPlain(contentType) !== 'string';
+
+/** Undefined for siblings, binary values and Redis collections. */
 function fieldsOf([only, ...others]: readonly Sibling[]): readonly Field[] | undefined {
-  if (only === undefined || others.length > 0) return undefined;
+  if (only === undefined || others.length > 0 || isCollection(only)) return undefined;
   let text: string;
   try {
     text = only.text();

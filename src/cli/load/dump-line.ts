@@ -73,7 +73,7 @@ export function readDumpLine(line: Uint8Array): DumpedKey | undefined {
     if (fields.complete === true && fields.cursor === null) return undefined;
     throw new Error('the saved listing is incomplete');
   }
-  const { key, siblings, ...version } = fields;
+  const { key, siblings, bucket: _, ...version } = fields;
   if (key === undefined) throw new NoKeyError(Object.keys(fields));
   if (typeof key !== 'string') throw new Error('expected a field "key" with text');
   if (siblings === undefined && 'piece' in version) return { key, versions: [], piece: pieceOf(version) };

@@ -37,6 +37,10 @@ export class Buckets {
       .sort((a, b) => (a.bucket < b.bucket ? -1 : 1));
   }
 
+  ownProperties(bucket: string): BucketProperties {
+    return propertiesIn(requireView(this.deps).state.buckets.get(bucket));
+  }
+
   deleting(): readonly string[] {
     return (requireView(this.deps).state.deletions?.running ?? []).map(({ bucket }) => bucket).sort();
   }

@@ -164,5 +164,5 @@ it('commands keep to contexts and conditions, and a dump has no ETags', async ()
     expect(await run('put', 'strict', 'shell"', 'v', '--context', context)).toMatchObject({ code });
   expect(await run('delete', 'strict', '--prefix', 'shell', '--yes', '--if-match', '"1"')).toMatchObject({ code: 2 });
   const { stdout } = await run('dump', 'strict', '--prefix', 'shell');
-  expect(Object.keys(JSON.parse(String(stdout)))).toEqual(['key', 'context', 'siblings']);
+  expect(Object.keys(JSON.parse(String(stdout)))).toEqual(['key', 'context', 'siblings', 'bucket']);
 });

@@ -122,7 +122,7 @@ describe('a collection that is too large', () => {
       break;
     }
     const table = await run(['dump', BUCKET, '--csv', '--prefix', 'set']);
-    expect([table.code, table.stderr]).toEqual([1, expect.stringContaining('set: large collections cannot')]);
+    expect([table.code, table.stderr]).toEqual([1, expect.stringContaining('set: Redis collections cannot')]);
   });
 
   it('survives dump and load, with its order and expiry times', { timeout: 600_000 }, async () => {

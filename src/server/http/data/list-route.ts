@@ -36,7 +36,8 @@ export async function serveList(http: HttpContext, ctx: RequestContext): Promise
   const page = await http.api.keys.list({ ...request, timeoutMs: leftMs() });
   const texts = await encodeEntries(http, page.entries, type === JSON_TYPE && !request.values);
   http.recheckPermission(ctx);
-  const headers = [...http.newHeaders(), 'Content-Type', type, 'Vary', 'Accept'];
+  const properties = JSON.stringify(http.api.ownProperties(bucket));
+  const headers = [...http.newHeaders(), 'Content-Type', type, 'Vary', 'Accept', 'Quorate-Properties', properties];
   if (type === LINES_TYPE) {
     if (ctx.method === 'HEAD') return sendEmpty(ctx, 200, headers);
     const lines = new ListStream(http, request, limit ?? Number.POSITIVE_INFINITY, page, texts);

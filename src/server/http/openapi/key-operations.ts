@@ -185,6 +185,7 @@ const KEYS: readonly Operation[] = [
     responses: {
       200: {
         description: `One page or, with \`Accept: ${LINES_TYPE}\`, a stream of all keys.`,
+        headers: { 'Quorate-Properties': z.string().describe('The properties that were set for the bucket, as JSON.') },
         content: { [JSON_TYPE]: KEY_PAGE, [LINES_TYPE]: LIST_LINE },
       },
     },
