@@ -9,6 +9,7 @@ import { whenAborted } from './requests/deadline.ts';
 import { linesOf, openStream } from './requests/open-stream.ts';
 import { describedProblem, fieldsOf, jsonOf } from './requests/response.ts';
 import { isTimeout, NODE_FAILED } from './requests/round.ts';
+import { type WriteResult, writeResult } from './results.ts';
 import type { NodeOrder } from './routing/node-order.ts';
 import { encodeValue } from './stored-value.ts';
 
@@ -68,22 +69,27 @@ export class Collection {
   }
 
   /** Replaces the key's value by this piece. It is retried while its outcome is unknown, and applied once. */
-  replace(piece: Piece, options: PieceOptions = {}): Promise<void> {
+  replace(piece: Piece, options: PieceOptions = {}): Promise<WriteResult> {
     return this.write('PUT', piece, options);
   }
 
   /** Appends the items of a list, or sets the members of another collection. Retried like {@link replace}. */
-  add(piece: Piece, options: PieceOptions = {}): Promise<void> {
+  add(piece: Piece, options: PieceOptions = {}): Promise<WriteResult> {
     return this.write('POST', piece, options);
   }
 
-  private async write(method: 'PUT' | 'POST', { contentType, members }: Piece, options: PieceOptions): Promise<void> {
+  private async write(
+    method: 'PUT' | 'POST',
+    { contentType, members }: Piece,
+    options: PieceOptions,
+  ): Promise<WriteResult> {
     checkCall(options, 'write');
     const body = encodeValue({ json: members });
-    await this.keyOrder.run(this.target.bucket, [this.target.key], 'exclusive', options, (call) => {
+    const response = await this.keyOrder.run(this.target.bucket, [this.target.key], 'exclusive', options, (call) => {
       const send = (id: WriteId) => this.calls.write(method, this.target, { ...call, ...id, contentType }, body);
       return writeOnce(send, call.idempotencyKey);
     });
+    return writeResult(response);
   }
 
   /** Asks one node after another. Undefined if the key has no value. */

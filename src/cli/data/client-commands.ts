@@ -111,6 +111,7 @@ export function addDataCommands(program: Command, exitWith: ExitWith): void {
     .argument('[file]', 'plain or gzip; stdin by default')
     .option('--key <name>', 'the column of a table, or the field of the objects, that contains the keys')
     .option('--encoding <name>', 'such as windows-1252; UTF-8 and UTF-16 are detected', encoding)
+    .option('--if-absent', 'store only the keys that have no value, and leave all others alone')
     .option('--r <level>', 'replace only the versions found on this many replicas; default: a majority', levelFrom(1))
     .option('--w <level>', 'replicas that must acknowledge each write', levelFrom(1))
     .action(exitWith(load));

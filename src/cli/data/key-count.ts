@@ -8,9 +8,7 @@ export class KeyCount {
 
   /** False if the key was added before. */
   add(key: string): boolean {
-    const hash = this.hash64(key);
-    // 0 marks a free slot.
-    if (!put(this.slots, hash === 0n ? 1n : hash)) return false;
+    if (!put(this.slots, this.hashOf(key))) return false;
     this.size++;
     if (2 * this.size <= this.slots.length) return true;
     const { slots } = this;
@@ -18,11 +16,26 @@ export class KeyCount {
     for (const known of slots) if (known !== 0n) put(this.slots, known);
     return true;
   }
+
+  has(key: string): boolean {
+    return this.slots[slotOf(this.slots, this.hashOf(key))] !== 0n;
+  }
+
+  /** Never 0, which marks a free slot. */
+  private hashOf(key: string): bigint {
+    return this.hash64(key) || 1n;
+  }
+}
+
+/** The slot that has the hash, or else the free one for it. */
+function slotOf(slots: BigUint64Array, hash: bigint): number {
+  let at = Number(hash % BigInt(slots.length));
+  while (slots[at] !== 0n && slots[at] !== hash) at = (at + 1) % slots.length;
+  return at;
 }
 
 function put(slots: BigUint64Array, hash: bigint): boolean {
-  let at = Number(hash % BigInt(slots.length));
-  while (slots[at] !== 0n && slots[at] !== hash) at = (at + 1) % slots.length;
+  const at = slotOf(slots, hash);
   const isNew = slots[at] === 0n;
   slots[at] = hash;
   return isNew;

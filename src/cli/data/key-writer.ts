@@ -19,6 +19,7 @@ import {
   dumpedKeyOf,
 } from '../load/dump-line.ts';
 import { KeyCount } from './key-count.ts';
+import { KeyCreator } from './key-creator.ts';
 import { KeyErrors, reportDelay } from './key-errors.ts';
 import { PieceWrites, piecesOfLine } from './piece-writes.ts';
 
@@ -27,13 +28,15 @@ export interface KeyToWrite extends DumpedKey {
   readonly bytes: number;
 }
 
+interface WriterOptions extends BatchOptions {
+  readonly ifAbsent?: boolean | undefined;
+}
+
 /** Limits of the writes in flight: the number of keys, and their bytes. */
 const KEYS_MAX = 1800;
 const BYTES_MAX = 8 * 1024 * 1024;
 /** Writes start when this share is free, so that they form one batch. Larger batches are no cheaper per key. */
 const BATCH_SHARE = 1 / 3;
-
-const INCOMPLETE = '. The collection may be incomplete now: load it again';
 
 type Writes = () => readonly Promise<unknown>[];
 
@@ -44,11 +47,15 @@ type Writes = () => readonly Promise<unknown>[];
  * if the new one is rejected. Only a large collection takes several steps, one for each piece.
  *
  * So writes can be retried even if they may have been applied, which the client never does by itself.
+ *
+ * With `ifAbsent`, it only writes keys that have no value, and deletes none. Of the lines of one key, the first wins.
  */
 export class KeyWriter {
   readonly errors = new KeyErrors();
   private readonly retries = new BulkRetries(reportDelay);
   private readonly done: KeyCount;
+  private readonly present: KeyCount;
+  private readonly outlived: KeyCount;
   private readonly open = new Set<string>();
   private openBytes = 0;
   /** The values of keys that must be deleted before they are written, to put back if the write fails. */
@@ -59,26 +66,41 @@ export class KeyWriter {
   private readonly options: BatchOptions;
   private readonly r: BatchOptions['r'];
   private readonly pieces: PieceWrites;
+  /** Only with `ifAbsent`. */
+  private readonly creator: KeyCreator | undefined;
 
   private constructor(
     private readonly client: QuorateClient,
     private readonly bucket: string,
-    { r, ...options }: BatchOptions,
+    { r, ifAbsent = false, ...options }: WriterOptions,
     { hash64 }: Hashes,
   ) {
     this.r = bulkWriteR({ r, w: options.w });
     this.options = { ...options, timeoutMs: BULK_TIMEOUT_MS };
-    this.pieces = new PieceWrites(client, bucket, this.options);
+    this.pieces = new PieceWrites(client, bucket, this.options, ifAbsent);
+    this.creator = ifAbsent ? new KeyCreator(client, bucket, this.options, this.r, this.retries) : undefined;
     this.done = new KeyCount(hash64);
+    this.present = new KeyCount(hash64);
+    this.outlived = new KeyCount(hash64);
   }
 
   /** `client`: one with the option `batch`; otherwise each key takes a request of its own. */
-  static async of(client: QuorateClient, bucket: string, options: BatchOptions): Promise<KeyWriter> {
+  static async of(client: QuorateClient, bucket: string, options: WriterOptions): Promise<KeyWriter> {
     return new KeyWriter(client, bucket, options, await loadHashes());
   }
 
   get written(): number {
     return this.done.size;
+  }
+
+  /** The keys that `ifAbsent` has not written, because they have a value. */
+  get leftAlone(): number {
+    return this.present.size;
+  }
+
+  /** The keys that `ifAbsent` has not written, because the given values have expired. */
+  get expired(): number {
+    return this.outlived.size;
   }
 
   /** Starts the writes, and resolves once there is capacity for more. Errors: FatalError after many errors. */
@@ -93,7 +115,7 @@ export class KeyWriter {
   async end(): Promise<void> {
     await this.until(() => this.open.size === 0);
     for (const key of this.pieces.unfinished)
-      this.errors.report(JSON.stringify(key), `its last piece is missing${INCOMPLETE}`);
+      this.errors.report(JSON.stringify(key), `its last piece is missing${this.incomplete}`);
   }
 
   /** Waits until each deleted key has its new or its old value. Call it before exiting, even after an error. */
@@ -104,6 +126,10 @@ export class KeyWriter {
         this.ended = resolve;
       });
     }
+  }
+
+  private get incomplete(): string {
+    return `. The collection may be incomplete now: ${this.creator ? 'delete it, and ' : ''}load it again`;
   }
 
   private get capacity(): number {
@@ -127,7 +153,8 @@ export class KeyWriter {
     this.open.add(key.key);
     this.openBytes += key.bytes;
     try {
-      if (key.piece === undefined) await this.writeWhole(key);
+      if (this.creator !== undefined) await this.writeIfAbsent(key, this.creator);
+      else if (key.piece === undefined) await this.writeWhole(key);
       else await this.writePieces(key, [key.piece]);
     } catch (error) {
       this.errors.report(key.name, await this.writeBack(key.key, error));
@@ -151,7 +178,30 @@ export class KeyWriter {
     this.done.add(key.key);
   }
 
-  private writeValues(key: KeyToWrite, { deletesFirst }: { readonly deletesFirst: boolean }): Promise<void> {
+  private async writeIfAbsent(key: KeyToWrite, creator: KeyCreator): Promise<void> {
+    // A read could miss the key's earlier line, if the quorums are small.
+    if (this.done.has(key.key) || this.present.has(key.key)) return;
+    if (key.piece !== undefined && !hasExpired(key.piece)) return this.writePieces(key, [key.piece]);
+    if (key.piece === undefined && this.pieces.hasBegun(key.key)) return;
+    const live = withoutExpired(key);
+    if (live.merged === undefined && live.versions.length === 0) {
+      if (key.piece !== undefined) this.pieces.skip(key.key);
+      this.outlived.add(key.key);
+      return;
+    }
+    try {
+      const isCreated = await this.fitting(live, (one) => creator.create(one));
+      if (isCreated && live.versions.length > 1 && !this.keepsSiblings)
+        await this.retries.run(key.name, () => this.requireSiblings(live));
+      (isCreated ? this.done : this.present).add(key.key);
+    } catch (error) {
+      const pieces = hasCode(error, 'value-too-large') ? piecesOfLine(live) : [];
+      if (pieces.length === 0) throw error;
+      await this.writePieces(key, pieces);
+    }
+  }
+
+  private writeValues(key: KeyToWrite, { deletesFirst }: { readonly deletesFirst: boolean }): Promise<unknown> {
     let operation: Writes | undefined;
     return this.retries.run(key.name, async () => {
       const live = withoutExpired(key);
@@ -162,22 +212,28 @@ export class KeyWriter {
     });
   }
 
-  /**
-   * Deletes the key, and writes it. Each entry that an operation adds stores the expiry, so a full set or map that got
-   * its expiry last fits only if it does so again.
-   */
+  /** Deletes the key, and writes it. */
   private async recreate(key: KeyToWrite): Promise<void> {
+    await this.fitting(key, (one) => this.writeValues(one, { deletesFirst: true }).then(() => true));
+  }
+
+  /**
+   * Each entry that an operation adds stores the expiry, so a full set or map that got its expiry last fits only if it
+   * does so again. `write` resolves to false if it has left the key alone.
+   */
+  private async fitting(key: KeyToWrite, write: (key: KeyToWrite) => Promise<boolean>): Promise<boolean> {
     try {
-      await this.writeValues(key, { deletesFirst: true });
+      return await write(key);
     } catch (error) {
       const { merged } = key;
       if (merged?.expires === undefined || merged.expires === 'never' || merged.type === 'counter') throw error;
       if (!hasCode(error, 'value-too-large')) throw error;
-      await this.writeValues({ ...key, merged: { ...merged, expires: 'never' } }, { deletesFirst: true });
+      if (!(await write({ ...key, merged: { ...merged, expires: 'never' } }))) return false;
       // Removing what is not there changes only the expiry.
       const value = this.client.merged(merged.type, this.bucket, key.key);
       const options = { ...this.options, expires: merged.expires };
       await this.retries.run(key.name, () => value.operate({ remove: [randomUUID()] }, options));
+      return true;
     }
   }
 
@@ -186,10 +242,10 @@ export class KeyWriter {
       try {
         const write = this.pieces.writeOf(key, piece);
         if (write === undefined) return;
-        await this.retries.run(name, write);
+        if (!(await this.retries.run(name, write))) return void this.present.add(key);
       } catch (cause) {
         const isRejected = cause instanceof ClientError && !TRANSIENT.has(cause.code);
-        throw piece.number === 1 && isRejected ? cause : new Error(`${messageOf(cause)}${INCOMPLETE}`, { cause });
+        throw piece.number === 1 && isRejected ? cause : new Error(`${messageOf(cause)}${this.incomplete}`, { cause });
       }
       if (piece.isLast) this.done.add(key);
     }

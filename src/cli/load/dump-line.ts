@@ -2,6 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import type { Piece } from '../../client/collection.ts';
 import type { ListedEntry } from '../../client/many-keys/listing.ts';
+import type { BucketChanges } from '../../client/property-change.ts';
 import type { StoredValue } from '../../client/stored-value.ts';
 import { isWellFormed } from '../../core/bytes.ts';
 import { CRDT_RULES } from '../../core/crdt/crdt-rules.ts';
@@ -18,6 +19,8 @@ export interface DumpedKey {
   readonly versions: readonly DumpedVersion[];
   readonly merged?: DumpedCrdt;
   readonly piece?: DumpedPiece;
+  /** What the line tells of the bucket that was dumped. They are checked when they are set. */
+  readonly properties?: BucketChanges;
 }
 
 /** One of the lines of a large collection. */
@@ -73,6 +76,18 @@ export function readDumpLine(line: Uint8Array): DumpedKey | undefined {
     if (fields.complete === true && fields.cursor === null) return undefined;
     throw new Error('the saved listing is incomplete');
   }
+  const properties = propertiesOf(fields);
+  return properties === undefined ? dumpedKeyIn(fields) : { ...dumpedKeyIn(fields), properties };
+}
+
+function propertiesOf({ bucket, context, piece }: Fields): BucketChanges | undefined {
+  // Only a linearizable bucket has pieces, or keys without a causal context.
+  if (bucket === undefined) return context === '' || piece !== undefined ? { conflict: 'linearizable' } : undefined;
+  if (!isJsonObject(bucket)) throw new Error('bucket: expected its properties, such as {"ttl":"1h"}');
+  return Object.keys(bucket).length === 0 ? undefined : bucket;
+}
+
+function dumpedKeyIn(fields: Fields): DumpedKey {
   const { key, siblings, bucket: _, ...version } = fields;
   if (key === undefined) throw new NoKeyError(Object.keys(fields));
   if (typeof key !== 'string') throw new Error('expected a field "key" with text');

@@ -8,16 +8,18 @@ import { bulkClientOf } from '../data/bulk-client.ts';
 import { KeyCount } from '../data/key-count.ts';
 import { type KeyToWrite, KeyWriter } from '../data/key-writer.ts';
 import { EXIT } from '../exit-codes.ts';
-import { countOf, progressText, rateText } from '../progress.ts';
+import { countOf, progressText, rateText, readableCount } from '../progress.ts';
 import type { UrlOptions } from '../remote-command.ts';
 import { LiveLines, print } from '../terminal.ts';
 import { decompressed } from './decompressed.ts';
 import { FileDecoder } from './file-decoder.ts';
 import { KeyReader } from './key-reader.ts';
+import { TargetBucket } from './target-bucket.ts';
 
 export interface LoadOptions extends Pick<BatchOptions, 'r' | 'w'>, UrlOptions {
   readonly key?: string;
   readonly encoding?: string;
+  readonly ifAbsent?: true;
 }
 
 interface Source {
@@ -29,42 +31,53 @@ const CHUNK_BYTES = 1024 * 1024;
 
 /**
  * Stores the keys from a file or stdin. Returns the exit code. After an interruption it can simply be repeated. Errors:
- * ClientError, if the node does not respond; FatalError, if the file cannot be read or too many lines fail.
+ * ClientError, if the node does not respond; FatalError, if the file cannot be read, too many lines fail, or the bucket does not suit the dump.
  */
 export async function load(bucket: string, file: string | undefined, options: LoadOptions): Promise<number> {
-  const { url, r, w } = options;
+  const { url, r, w, ifAbsent } = options;
   // Checked first, so that an error which affects all lines is reported once.
   bucketPath(bucket);
   const source = file === undefined ? { chunks: process.stdin, bytes: undefined } : open(file);
   const client = await bulkClientOf(url, { batch: true });
   await client.cluster();
-  const writer = await KeyWriter.of(client, bucket, { r, w });
+  const writer = await KeyWriter.of(client, bucket, { r, w, ifAbsent });
   const status = new LiveLines({ isDelayed: true });
   try {
-    await loadAll(source, writer, options, (text) => status.show([`loading ${bucket}: ${text}`]), status.isTerminal);
+    const show = (text: string): void => status.show([`loading ${bucket}: ${text}`]);
+    await loadAll(source, new TargetBucket(client, bucket), writer, options, show, status.isTerminal);
   } finally {
     await writer.close();
     status.show([]);
   }
   const [written, errors] = [writer.written, writer.errors.count];
   const failed = errors === 0 ? '' : `, ${countOf(errors, 'line')} failed`;
-  await print(`${bucket}: ${countOf(written, 'key')} loaded${failed}\n`);
+  const leftAlone = ifAbsent ? `, ${readableCount(writer.leftAlone)} left alone` : '';
+  const expired = writer.expired === 0 ? '' : `, ${readableCount(writer.expired)} expired`;
+  await print(`${bucket}: ${countOf(written, 'key')} loaded${leftAlone}${expired}${failed}\n`);
   return errors === 0 ? EXIT.ok : EXIT.error;
 }
 
 async function loadAll(
   { chunks, bytes }: Source,
+  target: TargetBucket,
   writer: KeyWriter,
   options: LoadOptions,
   show: (text: string) => void,
   withBar: boolean,
 ): Promise<void> {
   const beganMs = performance.now();
-  /** By key: if a key occurs on several lines, the last one wins. Each piece has an entry of its own. */
+  /** By key: if a key occurs on several lines, the last one wins. With `ifAbsent`, and for pieces, by line. */
   const keys = new Map<string | KeyToWrite, KeyToWrite>();
   const take = (key: KeyToWrite): void => {
-    if (key.piece === undefined) keys.delete(key.key);
-    keys.set(key.piece === undefined ? key.key : key, key);
+    target.note(key);
+    const replaces = key.piece === undefined && !options.ifAbsent;
+    if (replaces) keys.delete(key.key);
+    keys.set(replaces ? key.key : key, key);
+  };
+  const writeTaken = async (): Promise<void> => {
+    await target.prepare();
+    await writer.write(keys.values());
+    keys.clear();
   };
   const failed = (name: string, error: unknown): void => {
     writer.errors.report(name, error);
@@ -74,7 +87,7 @@ async function loadAll(
   const file = new FileDecoder((beginning) => reader.begin(beginning), options.encoding);
   const showProgress = (done: number): void => {
     const seconds = (performance.now() - beganMs) / 1000;
-    const rate = rateText(writer.written, seconds);
+    const rate = rateText(writer.written + writer.leftAlone, seconds);
     const progress = { done, total: bytes ?? 0, perSecond: done / seconds };
     show(bytes === undefined ? rate : `${progressText(progress, withBar, readableSize)}, ${rate}`);
   };
@@ -88,8 +101,7 @@ async function loadAll(
   try {
     for await (const chunk of decompressed(counted())) {
       await file.push(chunk);
-      await writer.write(keys.values());
-      keys.clear();
+      await writeTaken();
       showProgress(done);
     }
     await file.end();
@@ -97,7 +109,7 @@ async function loadAll(
     if (error instanceof FatalError) throw error;
     writer.errors.report('the file', error);
   }
-  await writer.write(keys.values());
+  await writeTaken();
   await writer.end();
 }
 

@@ -80,6 +80,7 @@ it.each([
 
 it('says that pieces need a linearizable bucket, and that a listing has none', async () => {
   const described = { key: 'c', siblings: [{ contentType: CONTENT_TYPES.list, tooLarge: { members: 9, bytes: 9 } }] };
+  await store.putBucket('other', { conflict: 'siblings' });
   const { code, stderr } = await load([piece('a', 1, ['1']), piece('a', 2, ['2'], true), described], 'other');
   expect(code).toBe(1);
   expect(stderr.trim().split('\n')).toEqual([

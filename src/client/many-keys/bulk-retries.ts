@@ -30,13 +30,13 @@ export class BulkRetries {
   constructor(private readonly onDelay: (name: string, error: ClientError) => void = () => {}) {}
 
   /** `name`: for `onDelay`. */
-  async run(name: string, write: () => Promise<unknown>): Promise<void> {
+  async run<Result>(name: string, write: () => Promise<Result>): Promise<Result> {
     const beganMs = performance.now();
     for (let attempt = 1; ; attempt++) {
       try {
-        await write();
+        const result = await write();
         this.progressMs = performance.now();
-        return;
+        return result;
       } catch (error) {
         if (!this.isTransient(error, attempt, beganMs)) throw error;
         if (attempt >= SILENT_ATTEMPTS && !this.hasWaited) {

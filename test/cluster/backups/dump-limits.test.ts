@@ -22,16 +22,16 @@ async function contentsOf(bucket: string): Promise<string> {
   return stdout.toString().replace(/"(context|dot|lastModified)":"[^"]*"/g, '');
 }
 
-/** Loads the dump into a new bucket, and then over the keys that are there. */
+/** Loads the dump into a new bucket, then over the keys that are there, and with `--if-absent` into another. */
 async function expectRoundTrip(bucket: string): Promise<void> {
   const { stdout } = await run(['dump', bucket]);
   const original = await contentsOf(bucket);
   expect(original).not.toBe('');
-  for (const _ of ['new', 'existing']) {
-    const { code, stderr } = await run(['load', `${bucket}-copy`], stdout);
-    expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
+  for (const [copy = '', ...options] of [['copy'], ['copy'], ['missing', '--if-absent']]) {
+    const { code, stderr } = await run(['load', `${bucket}-${copy}`, ...options], stdout);
+    expect({ code, stderr: stderr.replace(/.* now has the properties .*\n/, '') }).toEqual({ code: 0, stderr: '' });
     // A diff of megabytes would take minutes.
-    expect((await contentsOf(`${bucket}-copy`)) === original).toBe(true);
+    expect((await contentsOf(`${bucket}-${copy}`)) === original).toBe(true);
   }
 }
 

@@ -50,6 +50,13 @@ export interface PlainWrite extends LinearizableWrite {
   readonly sum?: number | undefined;
 }
 
+/** Patches and touches have conditions too, but no reply. Those of Redis transactions are `unchanged`. */
+export const isConditionalPiece = (write: LinearizableWrite | undefined): boolean =>
+  write?.change.kind === 'update' &&
+  !isPatchWrite(write) &&
+  write.condition !== undefined &&
+  write.condition.kind !== 'unchanged';
+
 export const isPlainWrite = (write: LinearizableWrite): write is PlainWrite => write.change.kind !== 'update';
 
 export const isPatchWrite = (write: LinearizableWrite | undefined): boolean =>

@@ -22,7 +22,7 @@ import {
 import { requireKnownQuorum } from '../../../replication/coordinator/routing/request-plan.ts';
 import type { MembershipView } from '../../../replication/membership/membership-view.ts';
 import { readAddress, writeAddress } from '../../../replication/replica/messages/key-address.ts';
-import { isPatchWrite, type LinearizableWrite, VERDICTS } from '../paxos/linearizable-write.ts';
+import { isConditionalPiece, isPatchWrite, type LinearizableWrite, VERDICTS } from '../paxos/linearizable-write.ts';
 import { hasLargeValue, type LinearizableTask, type ProposerReply } from '../proposer/key-queues.ts';
 import { enqueueRequest, type ProposerDeps } from './proposers.ts';
 import type { Attempt } from './request-machine.ts';
@@ -254,7 +254,9 @@ function writeProposerReply(out: ByteWriter, view: MembershipView, outcome: Prop
     return;
   }
   const { verdict, current, quorum } = outcome;
-  const reply = outcome.reply?.length === 0 ? undefined : outcome.reply;
+  // The client of a conditional piece needs its ETag, and its reply only if it was refused.
+  const needsVersion = isConditionalPiece(write) && verdict !== 'unneeded';
+  const reply = outcome.reply?.length === 0 || needsVersion ? undefined : outcome.reply;
   out
     .u8(reply === undefined ? DONE : DONE_WITH_REPLY)
     .u8(VERDICTS.indexOf(verdict))

@@ -42,7 +42,13 @@ import { checkNotDeleting } from '../../../replication/replica/deleted-buckets.t
 import type { NewVersions } from '../../../replication/replica/writes/new-versions.ts';
 import { mayBeChosenLater } from '../paxos/acceptor.ts';
 import { IncrementUpdate } from '../paxos/increment-update.ts';
-import { isPatchWrite, type LinearizableWrite, lastWriteOf, receiptOf } from '../paxos/linearizable-write.ts';
+import {
+  isConditionalPiece,
+  isPatchWrite,
+  type LinearizableWrite,
+  lastWriteOf,
+  receiptOf,
+} from '../paxos/linearizable-write.ts';
 import { leaseEnded } from '../paxos/page-lease.ts';
 import { type PatchSettings, PatchUpdate } from '../paxos/patch-update.ts';
 import { TOUCHED } from '../paxos/touch-update.ts';
@@ -175,7 +181,10 @@ export async function writeLinearizable(
   if (change.kind === 'update') {
     const { reply } = outcome;
     const shortReply = reply === undefined ? (receiptOf(current, write)?.tag ?? 0) : 0;
-    return { context: '', durable: 'flush', quorum, updated: { reply, shortReply } };
+    const updated = { reply, shortReply };
+    // Only a client that sends conditions needs the version, and a busy key has many receipts to search.
+    if (isConditionalPiece(write)) return { ...resultOfReceipt(write, outcome), updated };
+    return { context: '', durable: 'flush', quorum, updated };
   }
   const returned = verdict === 'repeated' ? valueWrittenBy(write, current) : found;
   if (returned === undefined) return { context: '', durable: 'flush', quorum };

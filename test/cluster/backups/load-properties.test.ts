@@ -1,0 +1,103 @@
+/** `quorate load` gives a new bucket the properties of the dump. Real processes. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeAll, expect, it, onTestFinished } from 'vitest';
+import { TargetBucket } from '../../../src/cli/load/target-bucket.ts';
+import type { BucketChanges } from '../../../src/client/property-change.ts';
+import { QuorateClient } from '../../../src/client/quorate-client.ts';
+import type { LocalCluster } from '../../../src/testing/local-cluster.ts';
+import { quorate } from '../../support/command-line.ts';
+import { RealCluster } from '../support/real-cluster.ts';
+import { sharedCluster } from '../support/shared-cluster.ts';
+
+let cluster: LocalCluster;
+let client: QuorateClient;
+beforeAll(async () => {
+  cluster = await sharedCluster();
+  client = new QuorateClient(cluster.ids.map((id) => cluster.url(id)));
+});
+
+const run = (args: readonly string[], input?: string) => quorate([...args, '--url', cluster.url('n1')], input);
+const stateOf = async (bucket: string) => [
+  await client.bucket(bucket).ownProperties(),
+  (await client.list(bucket, { r: 'quorum' })).keys,
+];
+
+const LINEARIZABLE = '{"key":"a","value":"1","bucket":{"conflict":"linearizable"}}\n';
+const EXPIRING = '{"key":"a","value":"1","bucket":{"ttl":"1h"}}\n';
+const WITHOUT_FIELD = '{"key":"a","context":"","siblings":[{"value":"1"}]}\n';
+const PIECE = '{"key":"a","piece":1,"last":true,"contentType":"application/vnd.quorate.list+json","json":["1"]}\n';
+
+it('copies all properties, and `conflict` and `ttl` from a filtered dump', async () => {
+  const properties = { conflict: 'refuse', ttl: '1h', w: 'all', quotaBytes: 1_000_000 } as const;
+  await client.bucket('props').configure(properties);
+  for (const key of ['a', 'b']) await client.put('props', key, '1');
+  const dump = (await run(['dump', 'props'])).stdout.toString();
+  expect(await run(['load', 'props-whole'], dump)).toMatchObject({ code: 0 });
+  expect(await stateOf('props-whole')).toEqual([properties, ['a', 'b']]);
+  expect(await run(['load', 'props-whole'], dump)).toMatchObject({ code: 0, stderr: '' });
+  expect(await run(['load', 'props-part'], dump.split('\n')[1])).toMatchObject({ code: 0 });
+  expect(await stateOf('props-part')).toEqual([{ conflict: 'refuse', ttl: '1h' }, ['b']]);
+});
+
+it.each([
+  ['field', LINEARIZABLE],
+  ['context', WITHOUT_FIELD],
+  ['piece', PIECE],
+  ['later-line', EXPIRING + LINEARIZABLE],
+])('recognises a linearizable dump by its %s', async (name, dump) => {
+  expect(await run(['load', `props-${name}`], dump)).toMatchObject({ code: 0 });
+  expect(await stateOf(`props-${name}`)).toEqual([{ conflict: 'refuse' }, ['a']]);
+  await client.put(`props-used-${name}`, 'other', '1');
+  const refused = await run(['load', `props-used-${name}`], dump);
+  expect(refused).toMatchObject({ code: 1, stderr: expect.stringMatching(/it has keys.*--conflict siblings/) });
+  expect(await stateOf(`props-used-${name}`)).toEqual([{}, ['other']]);
+});
+
+it('converts a linearizable dump only if the bucket has a `conflict`', async () => {
+  await client.bucket('props-converted').configure({ r: 1 });
+  expect(await run(['load', 'props-converted'], LINEARIZABLE)).toMatchObject({ code: 1 });
+  expect(await stateOf('props-converted')).toEqual([{ r: 1 }, []]);
+  await client.bucket('props-converted').configure({ conflict: 'siblings' });
+  expect(await run(['load', 'props-converted'], LINEARIZABLE)).toMatchObject({ code: 0, stderr: '' });
+  expect(await stateOf('props-converted')).toEqual([{ r: 1, conflict: 'siblings' }, ['a']]);
+});
+
+it('gives no properties to a bucket that has keys', async () => {
+  await client.put('props-kept', 'other', '1');
+  const stderr = expect.stringMatching(/warning: .*"ttl":"1h".*it has keys/);
+  expect(await run(['load', 'props-kept'], EXPIRING)).toMatchObject({ code: 0, stderr });
+  expect(await stateOf('props-kept')).toEqual([{}, ['a', 'other']]);
+});
+
+it.each(['{"w":9}', '{"tll":"1h"}', '"name"'])('stores nothing with the properties %s', async (properties) => {
+  const { code } = await run(['load', 'props-invalid'], `{"key":"a","value":"1","bucket":${properties}}`);
+  expect([code, await stateOf('props-invalid')]).toEqual([1, [{}, []]]);
+});
+
+it('needs no admin right to read the properties, or to load into a bucket that has them', async () => {
+  const secured = await RealCluster.create();
+  onTestFinished(() => secured.remove());
+  writeFileSync(join(secured.folder, 'cluster.secret'), 'x'.repeat(43), { mode: 0o600 });
+  writeFileSync(secured.file, `${readFileSync(secured.file, 'utf8')}secret: cluster.secret\n`);
+  await Promise.all(secured.ids.map((id) => secured.says(secured.launch(id), /^ready /m)));
+  const asAdmin = (args: readonly string[], input?: string) => quorate([...args, '--config', secured.file], input);
+  await expect.poll(async () => (await asAdmin(['load', 'b'], LINEARIZABLE)).code, { timeout: 30_000 }).toBe(0);
+  const ca = String((await asAdmin(['ca'])).stdout);
+  const clientWith = async (name: string, ...rights: readonly string[]) => {
+    const [token] = /qt_\S+/.exec(String((await asAdmin(['token', 'add', name, ...rights])).stdout)) ?? [];
+    return new QuorateClient([secured.url('n1').replace('http:', 'https:')], { token, ca });
+  };
+  const reader = await clientWith('reader', '--read', 'b/a');
+  expect(await reader.bucket('b').ownProperties({ prefix: 'a' })).toEqual({ conflict: 'refuse' });
+  await expect(reader.bucket('new').ownProperties()).rejects.toMatchObject({ code: 'forbidden' });
+  const writer = await clientWith('writer', '--write', 'b/a', '--write', 'new');
+  const prepare = (bucket: string, properties: BucketChanges) => {
+    const target = new TargetBucket(writer, bucket);
+    target.note({ key: 'a', versions: [], properties });
+    return target.prepare();
+  };
+  await expect(prepare('b', { conflict: 'linearizable' })).resolves.toBeUndefined();
+  await expect(prepare('new', { conflict: 'linearizable' })).rejects.toThrow('the token lacks a right');
+  await expect(prepare('new', { ttl: '1h' })).resolves.toBeUndefined();
+});
