@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 /**
- * Backs up every node, starts a copy of the cluster from the backups to see that they are good, and keeps the last seven.
+ * Backs up the cluster, starts a copy of it from the backup to see that it is good, and keeps the last seven.
  *
  * `backup.mjs FOLDER`, where `quorate status` works: in the folder with the cluster's file, or in a container of the cluster. FOLDER gets a folder for
  * each backup, and needs room for another one and its copy. Ends with 0 only if everything was done. Variables change it:
@@ -36,6 +36,8 @@ const QUORATE = fileURLToPath(new URL('../dist/src/main.js', import.meta.url));
 const ABANDONED_MS = 12 * 3_600_000;
 /** The exit code of `quorate backup` and `quorate restore` for backups that lack data. */
 const INCOMPLETE = 9;
+/** A long backup prints its progress every ten seconds. */
+const OUTPUT_BYTES_MAX = 64 << 20;
 
 const report = [];
 function say(text) {
@@ -44,11 +46,12 @@ function say(text) {
   console.log(text.trimEnd());
 }
 
-/** Runs a command, and returns what it printed. Errors: with what it said, and its `status`. */
+/** Runs a command, and returns what it printed. Errors: with what it said, its `status` and its `stdout`. */
 function quorate(args, env = process.env) {
-  const { status, stdout, stderr } = spawnSync(process.execPath, [QUORATE, ...args], { encoding: 'utf8', env });
+  const options = { encoding: 'utf8', env, maxBuffer: OUTPUT_BYTES_MAX };
+  const { status, stdout, stderr } = spawnSync(process.execPath, [QUORATE, ...args], options);
   if (status === 0) return stdout;
-  throw Object.assign(new Error(`quorate ${args.join(' ')}: ${stderr.trim() || stdout.trim()}`), { status });
+  throw Object.assign(new Error(`quorate ${args.join(' ')}: ${stderr.trim() || stdout.trim()}`), { status, stdout });
 }
 
 async function backUp() {
@@ -65,7 +68,7 @@ async function backUp() {
     cluster.members = cluster.members.filter(({ state }) => state !== 'waiting' && state !== 'down');
     // The copy must have what was acknowledged before. Owners that are down must not prevent the backup of the others.
     quorate(['put', 'backups', 'begun', name, '--sloppy', 'true']);
-    const missing = cluster.members.flatMap((member) => copyNode(member, join(unfinished, member.id)));
+    const missing = takeBackup(unfinished, cluster);
     missing.push(...(await check(unfinished, cluster, name)));
     if (missing.length === 0) {
       rename(unfinished, name);
@@ -120,14 +123,17 @@ function rename(from, to) {
   closeSync(parent);
 }
 
-/** Backs up a node. Returns what is missing of it, for the report. */
-function copyNode({ id, host, http }, target) {
+/** Returns what is missing of the cluster, for the report. */
+function takeBackup(target, { members }) {
   try {
-    say(quorate(['backup', target, '--url', `${host.includes(':') ? `[${host}]` : host}:${http}`]));
+    say(quorate(['backup', target]));
     return [];
   } catch (error) {
+    if (error.status !== INCOMPLETE) throw error;
+    say(error.stdout);
     say(error.message);
-    return [error.status === INCOMPLETE ? `some data of ${id}` : id];
+    const absent = members.map(({ id }) => id).filter((id) => !existsSync(join(target, id)));
+    return absent.length > 0 ? absent : ['some data'];
   }
 }
 
@@ -137,15 +143,13 @@ function copyNode({ id, host, http }, target) {
  */
 async function check(backups, { cluster, members }, expected) {
   const copy = join(backups, 'copy');
-  const all = members.map(({ id }) => join(backups, id)).filter((path) => existsSync(path));
-  if (all.length === 0) throw new Error('no node could be backed up');
   try {
-    say(quorate(['restore', ...all, '--new-cluster', copy, '--without-tokens']));
+    say(quorate(['restore', backups, '--new-cluster', copy, '--without-tokens']));
   } catch (error) {
     if (error.status !== INCOMPLETE) throw error;
     say(error.message);
     // The key that a copy must serve may be in a missing partition. The restore still checks every record.
-    quorate(['restore', ...all, '--new-cluster', copy, '--accept-loss']);
+    quorate(['restore', backups, '--new-cluster', copy, '--accept-loss']);
     discard(copy);
     return ['whole partitions, so `restore` needs --accept-loss'];
   }

@@ -18,6 +18,8 @@ export interface ClusterAddress extends Pick<ClientOptions, 'token' | 'ca'> {
   readonly urls: readonly string[];
   /** The node that was specified, or the one on this machine. Undefined if there are several, or none. */
   readonly node: string | undefined;
+  /** Whether `--url` or `--node` was given. */
+  readonly isNodeNamed?: boolean;
   /** The processes of the `--node` machine if the file does not list it: the cluster lacks their shared address. */
   readonly processes?: ClusterView['members'];
   /** Options that address the same cluster, for the next command to type: ` --url 10.0.0.1:8081`. */

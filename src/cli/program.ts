@@ -9,6 +9,7 @@ import { addMembershipCommands } from './admin/membership-commands.ts';
 import { addQuorums } from './admin/quorums-command.ts';
 import { addStatus } from './admin/status-command.ts';
 import { addClose, addToken } from './admin/token-command.ts';
+import type { BackupOptions } from './backup/backup-command.ts';
 import type { RecoverOptions } from './backup/recover-command.ts';
 import type { RestoreOptions } from './backup/restore-command.ts';
 import { addCatchUp } from './catch-up-command.ts';
@@ -16,7 +17,7 @@ import { addClusterCommands, addDataCommands } from './data/client-commands.ts';
 import { addCrdtCommands } from './data/crdt-commands.ts';
 import { EXIT, type ExitWith } from './exit-codes.ts';
 import { count } from './option-values.ts';
-import { remote, type UrlOptions } from './remote-command.ts';
+import { remote } from './remote-command.ts';
 import type { InitOptions } from './start/init-command.ts';
 import type { RunNode } from './start/node-process.ts';
 import type { StartOptions } from './start/start-command.ts';
@@ -154,10 +155,15 @@ function addCa(program: Command, exitWith: ExitWith): void {
 
 /** Storage code is loaded only when one of these commands runs. */
 function addBackup(program: Command, exitWith: ExitWith): void {
-  remote(program, 'backup', 'copy the data of a running node to a new folder here; exit with 9 if the node lacked data')
+  remote(
+    program,
+    'backup',
+    'copy the cluster, or the node of --node or --url, to a folder; exit with 9 if data is missing',
+  )
     .argument('<folder>', 'the target folder, which must be new or empty')
+    .option('--all', 'copy all nodes, also with --node or --url')
     .action(
-      exitWith(async (folder: string, options: UrlOptions) =>
+      exitWith(async (folder: string, options: BackupOptions) =>
         (await import('./backup/backup-command.ts')).backup(folder, options),
       ),
     );
@@ -185,6 +191,7 @@ function addRecover(program: Command, exitWith: ExitWith): void {
     .option('--config <file>', 'the cluster file, required for a secured cluster; default: cluster.yaml here')
     .option('--without-tokens', 'remove all tokens, including any that the lost majority had revoked')
     .option('--yes', 'do not ask for confirmation')
+    .option('--json', 'print `node`, `recovery` and `members` as JSON, and all text to stderr')
     .action(
       exitWith(async (options: RecoverOptions) => (await import('./backup/recover-command.ts')).recover(options)),
     );

@@ -24,9 +24,10 @@ export function remote(program: Command, name: string, description: string): Com
     .hook('preAction', async (command) => {
       const options: AddressOptions = command.opts();
       const address = await clusterAddress(options);
+      const isNodeNamed = options.url !== undefined || options.node !== undefined;
       // Commands pass on the remaining options, some of them as the change to make.
       for (const name of ['config', 'node']) Reflect.deleteProperty(options, name);
-      command.setOptionValue('url', address);
+      command.setOptionValue('url', { ...address, isNodeNamed });
     });
 }
 

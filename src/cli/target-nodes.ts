@@ -1,4 +1,4 @@
-/** Finds the node that a command for one node applies to: `drain`, `backup` and `catch-up`. */
+/** Finds the node that a command for one node applies to: `drain`, `catch-up`, and `backup` with one node. */
 import { buffer } from 'node:stream/consumers';
 import { undefinedOn } from '../client/client-error.ts';
 import { credentialsOf } from '../client/requests/credentials.ts';

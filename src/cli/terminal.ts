@@ -30,8 +30,8 @@ export function sayNonBlocking(line: string): void {
   writeNow(`quorate: ${line}\n`);
 }
 
-export async function confirm(question: string): Promise<boolean> {
-  const lines = createInterface({ input: process.stdin, output: process.stdout });
+export async function confirm(question: string, output: NodeJS.WritableStream = process.stdout): Promise<boolean> {
+  const lines = createInterface({ input: process.stdin, output });
   try {
     const closed = new Promise<string>((resolve) => lines.once('close', () => resolve('')));
     const answer = await Promise.race([lines.question(`${question} [y/N] `), closed]);

@@ -20,7 +20,7 @@ export interface OpenBackup extends FoundBackup {
 const DATA_FOLDER = 'the data folder of a node, not a backup';
 
 /**
- * Opens the backup of a node, or those of a machine's processes, only for reading. Errors: FatalError, if one is
+ * Opens the backup of a node, or those of a machine or a cluster, only for reading. Errors: FatalError, if one is
  * damaged or cannot be read; FatalError (2), if it is not a complete backup.
  */
 export async function* openBackups(folder: string, checksum32: Checksum32): AsyncGenerator<OpenBackup, void> {
@@ -37,13 +37,19 @@ const blame = (folder: string) => (error: unknown) => Promise.reject(named(nameO
 const rejection = (folder: string, reason: string): FatalError =>
   new FatalError(`${folder} is ${reason}: expected a folder that \`quorate backup\` created`, EXIT.usage);
 
-/** The backup of a machine has a folder for each process. Hidden entries, such as `.snapshot`, are not part of it. */
-async function backupsIn(folder: string): Promise<readonly string[]> {
-  if (hasState(folder) || (await isUnfinished(folder))) return [folder];
-  const inner = (await namesIn(folder)).filter((name) => !name.startsWith('.')).map((name) => join(folder, name));
-  for (const one of inner) if (hasState(one) || (await isUnfinished(one))) return inner;
+/** A folder may hold the backups of machines, and each of those the backups of its processes. */
+const DEPTH_MAX = 2;
+
+/** The folders of nodes. If there are any, all their neighbours count too, except hidden ones such as `.snapshot`. */
+async function backupsIn(folder: string, depth = 0): Promise<readonly string[]> {
+  if (depth === DEPTH_MAX || (await isOfNode(folder))) return [folder];
+  const names = (await namesIn(folder)).filter((name) => !name.startsWith('.'));
+  const inner = (await Promise.all(names.map((name) => backupsIn(join(folder, name), depth + 1)))).flat();
+  for (const one of inner) if (await isOfNode(one)) return inner;
   return [folder];
 }
+
+const isOfNode = async (folder: string): Promise<boolean> => hasState(folder) || (await isUnfinished(folder));
 
 async function openBackup(folder: string, checksum32: Checksum32): Promise<OpenBackup> {
   await requireFinished(folder);

@@ -25,6 +25,7 @@ export interface RecoverOptions {
   readonly config?: string;
   readonly withoutTokens?: boolean;
   readonly yes?: boolean;
+  readonly json?: boolean;
 }
 
 const TIMEOUT_MS = 2000;
@@ -33,7 +34,8 @@ const TIMEOUT_MS = 2000;
  * Bootstraps the metadata group again from a data folder, after confirmation, when its majority is lost for good.
  * Errors: FatalError if the folder cannot be used, or there still is a majority.
  */
-export async function recover({ data, config, withoutTokens = false, yes = false }: RecoverOptions): Promise<number> {
+export async function recover({ data, config, withoutTokens, yes, json }: RecoverOptions): Promise<number> {
+  const explain = json ? (text: string) => process.stderr.write(text) : print;
   // Checked first, because opening a store creates its folder.
   if (!existsSync(join(data, 'state'))) throw new FatalError(`${data} is not the data folder of a node`, 2);
   const { checksum32 } = await loadHashes();
@@ -42,13 +44,15 @@ export async function recover({ data, config, withoutTokens = false, yes = false
     const left = await withFolderErrors(data, () => new SurvivingFolder(store));
     await checkMajorityIsLost(left, left.state.access.isClosed ? keysNamedBy(config) : []);
     const access = { ...left.state.access, ...(withoutTokens && { tokens: [] }) };
-    await print(announcement(data, left, access));
-    if (!yes && !(await confirm('\nBootstrap a new metadata group?'))) {
+    await explain(announcement(data, left, access));
+    if (!yes && !(await confirm('\nBootstrap a new metadata group?', json ? process.stderr : process.stdout))) {
       say('nothing was changed');
       return EXIT.error;
     }
     const recovery = await left.bootstrap(systemRandom(), systemClock.wallMs(), access);
-    await print(nextSteps(left, recovery));
+    await explain(nextSteps(left, recovery));
+    const members = left.state.members.map(({ id }) => id);
+    if (json) await print(`${JSON.stringify({ node: left.identity.node, recovery, members })}\n`);
     return EXIT.ok;
   } finally {
     await store.close();

@@ -24,7 +24,8 @@ export interface RestoreOptions {
   readonly acceptLoss?: boolean;
 }
 
-const ONE_BACKUP = '--data takes one backup: expected --new-cluster FOLDER for several';
+const ONE_BACKUP =
+  "--data takes one backup, or those of a machine's processes in their order: expected --new-cluster FOLDER for several";
 
 /** Creates data folders from backups. Returns the exit code. Errors: FatalError. */
 export async function restore(
@@ -33,7 +34,6 @@ export async function restore(
 ): Promise<number> {
   if ((data === undefined) === (newCluster === undefined))
     throw new FatalError('expected --data FOLDER, for one node, or --new-cluster FOLDER, for all', EXIT.usage);
-  if (data !== undefined && folders.length > 1) throw new FatalError(ONE_BACKUP, EXIT.usage);
   if (data !== undefined && partitions !== undefined)
     throw new FatalError('--partitions is for --new-cluster: a node has as many as its cluster', EXIT.usage);
   if (data !== undefined && withoutTokens)
@@ -68,8 +68,10 @@ async function restoreNode(
   const { node, cluster } = first.identity;
   const { members } = first.metadata.state;
   const processes = nodesNamed(members, node).map(({ id }) => id);
-  if (backups.slice(1).some(({ identity }) => !processes.includes(identity.node)))
-    throw new FatalError(ONE_BACKUP, EXIT.usage);
+  const nodes = new Set(backups.map(({ identity }) => identity.node));
+  const isBeside = ({ identity }: OpenBackup): boolean =>
+    identity.clusterId === first.identity.clusterId && processes.includes(identity.node);
+  if (nodes.size < backups.length || !backups.slice(1).every(isBeside)) throw new FatalError(ONE_BACKUP, EXIT.usage);
   if (members.length === backups.length)
     throw new FatalError(
       `${node} was alone in its cluster, which is gone with it: expected --new-cluster FOLDER`,

@@ -28,7 +28,9 @@ const ENTRIES = [STATE, UNCOMMITTED, INCOMPLETE];
 const SET_ASIDE = ['log.old', 'state.old'];
 const TABLE_FILES = ['state.mdb', 'state.mdb-lock'];
 
-type Fill<T> = (states: readonly StateTable[]) => Promise<T>;
+/** `discard` gives up one of the folders: it is removed before the others are finished. */
+type Fill<T> = (states: readonly StateTable[], discard: (folder: string) => void) => Promise<T>;
+type Release = () => Promise<void>;
 
 /**
  * Creates folders whose tables `fill` writes: all or none of them. If it fails, nothing is left of them.
@@ -38,18 +40,18 @@ type Fill<T> = (states: readonly StateTable[]) => Promise<T>;
 export async function makeStateFolders<T>(folders: readonly string[], fill: Fill<T>): Promise<T> {
   await requireReplaceable(folders);
   const created: string[] = [];
-  const releases: (() => Promise<void>)[] = [];
+  const releases = new Map<string, Release>();
   try {
     await inEach(folders, async (folder) => {
       created.push(...missingFolders(resolve(folder)));
       await makeFolder(folder);
-      releases.push(await lockFolder(folder));
+      releases.set(folder, await lockFolder(folder));
     });
     // Another process may have used a folder before it was locked.
     await requireReplaceable(folders);
-    return await build(folders, fill);
+    return await build(folders, fill, releases);
   } finally {
-    for (const release of releases) await release();
+    for (const release of releases.values()) await release();
     // Only an empty folder can be removed, so this keeps finished ones.
     for (const folder of created.toReversed()) await rmdir(folder).catch(() => {});
   }
@@ -94,8 +96,15 @@ async function requireReplaceable(folders: readonly string[]): Promise<void> {
   });
 }
 
+/** `restore` would take anything else in the parent of several backups for one of them. Errors: FatalError (2). */
+export async function requireOnly(parent: string, folders: readonly string[]): Promise<void> {
+  const existing = await namesIn(parent).catch(() => []);
+  const others = existing.filter((name) => !folders.includes(join(parent, name)));
+  if (others.length > 0) throw notEmpty(parent, others);
+}
+
 /** Names an entry, because `ls` does not show hidden ones. */
-export function notEmpty(folder: string, [first, ...others]: readonly string[]): FatalError {
+function notEmpty(folder: string, [first, ...others]: readonly string[]): FatalError {
   const found = others.length === 0 ? first : `${first} and ${others.length} more`;
   return new FatalError(`${folder} is not empty: expected a new folder, or an empty one, and found ${found}`, 2);
 }
@@ -115,11 +124,20 @@ async function tableId(folder: string): Promise<string> {
   return `${ino} ${mtimeNs}`;
 }
 
-async function build<T>(folders: readonly string[], fill: Fill<T>): Promise<T> {
+async function build<T>(folders: readonly string[], fill: Fill<T>, releases: ReadonlyMap<string, Release>): Promise<T> {
+  const discarded: string[] = [];
   try {
     await begin(folders);
-    const result = await fillTables(folders, fill);
-    await commit(folders);
+    const result = await fillTables(folders, (states) => fill(states, (folder) => discarded.push(folder)));
+    await inEach(discarded, async (folder) => {
+      await remove(folder, ENTRIES);
+      await releases.get(folder)?.();
+      await remove(folder, (await namesIn(folder)).filter(isLockFile));
+      // A mount point stays.
+      await rmdir(folder).catch(() => {});
+      await syncFolder(dirname(folder));
+    });
+    await commit(folders.filter((folder) => !discarded.includes(folder)));
     return result;
   } catch (error) {
     await inEach(folders, (folder) => remove(folder, ENTRIES));
@@ -139,7 +157,10 @@ async function begin(folders: readonly string[]): Promise<void> {
   });
 }
 
-async function fillTables<T>(folders: readonly string[], fill: Fill<T>): Promise<T> {
+async function fillTables<T>(
+  folders: readonly string[],
+  fill: (states: readonly StateTable[]) => Promise<T>,
+): Promise<T> {
   const states: StateTable[] = [];
   try {
     await inEach(folders, async (folder) => {

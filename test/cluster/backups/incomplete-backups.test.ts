@@ -50,10 +50,7 @@ it('the backup of a node that is catching up is kept, but does not count as comp
   expect(await quorate(restore)).toMatchObject({ code: 9, stderr: expect.stringContaining('owners: n3, n4, n5') });
 
   const { code, stdout } = await new Program(NIGHTLY, [place('nightly')], {}, cluster.folder).finish();
-  expect([code, stdout.toString()]).toEqual([
-    1,
-    expect.stringMatching(/catching up[\s\S]*lacks some data of n4, n5\n$/),
-  ]);
+  expect([code, stdout.toString()]).toEqual([1, expect.stringMatching(/n4: .*catching up[\s\S]*lacks n5\n$/)]);
   const [name = '', ...others] = readdirSync(place('nightly'));
   expect([name, others]).toEqual([expect.stringMatching(/\.partial$/), []]);
   expect([readdirSync(place('nightly', name)), modeOf('nightly', name)]).toEqual([['n1', 'n2', 'n3', 'n4'], 0o700]);

@@ -138,6 +138,23 @@ describe('after a kill at any step', () => {
     expect(steps).toBeGreaterThan(15);
   });
 
+  it('a backup of the cluster is complete, or restore refuses it', async () => {
+    const steps = await killAtEveryStep({
+      prepare: (folder) => ['backup', join(folder, 'backup'), '--all', ...url],
+      check: async (folder, args) => {
+        const restore = () => quorate(['restore', join(folder, 'backup'), '--new-cluster', join(folder, 'new')]);
+        const { code, stderr } = await restore();
+        if (code !== 0) {
+          expect([code, stderr]).toEqual([2, expect.stringMatching(/is incomplete|is not a backup/)]);
+          await succeed(args);
+          await restore();
+        }
+        expect(readdirSync(join(folder, 'new'))).toEqual([...PROCESSES, 'b']);
+      },
+    });
+    expect(steps).toBeGreaterThan(15);
+  }, 300_000);
+
   it.each([
     ['of a machine', (folder: string) => ['--data', join(folder, 'a')]],
     ['of a cluster', (folder: string) => ['--new-cluster', folder]],

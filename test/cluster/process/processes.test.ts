@@ -131,7 +131,8 @@ it('what is about one node is done for each process, by commands that name the m
   const status = async () => (await quorate(['status', ...url])).stdout.toString();
   await expect.poll(status, { timeout: 20_000 }).toMatch(/^a +2 +1 .* up\nb +2 +2 .* up\nc +2 +3 .* up$/m);
   const folder = join(machines.folder, 'backup');
-  expect(await quorate(['backup', folder, ...url])).toMatchObject({ code: 0, stderr: '' });
+  const stderr = expect.stringContaining('only the share of a, a.2, of 6 nodes');
+  expect(await quorate(['backup', folder, ...url])).toMatchObject({ code: 0, stderr });
   expect(readdirSync(folder).sort()).toEqual(['a', 'a.2']);
   expect((await quorate(['drain', ...url])).stderr).toMatch(/the machine of a has handed over everything/);
   expect((await send(machines.port, '/readyz')).status).toBe(503);
@@ -154,6 +155,25 @@ it('--node means all processes, even if the cluster file does not list the machi
   const folder = join(machines.folder, 'backup-b');
   expect((await quorate(['backup', folder, '--config', file, '--node', 'b'])).code).toBe(0);
   expect(readdirSync(folder).sort()).toEqual(['b', 'b.2']);
+});
+
+it('a backup of the cluster has every process, and restores a machine', async () => {
+  const folder = mkdtempSync(join(machines.folder, 'cluster-'));
+  const at = (...names: string[]): string => join(folder, ...names);
+  expect(await quorate(['backup', at('all'), '--all', '--url', machines.url('a')])).toMatchObject({ code: 0 });
+  expect(readdirSync(at('all'))).toEqual(['a', 'a.2', 'b', 'b.2', 'c', 'c.2']);
+  const restore = (...ids: string[]) =>
+    quorate(['restore', ...ids.map((id) => at('all', id)), '--data', at('one', 'b')]);
+  for (const other of ['b', 'c']) expect(await restore('b', other)).toMatchObject({ code: 2 });
+  expect(await restore('b', 'b.2')).toMatchObject({ code: 0 });
+  expect(readdirSync(at('one'))).toEqual(['b', 'b.2']);
+});
+
+it('restore accepts a folder with the backups of several machines', async () => {
+  const folder = mkdtempSync(join(machines.folder, 'machines-'));
+  for (const id of ['a', 'b'] as const) await quorate(['backup', join(folder, 'all', id), '--url', machines.url(id)]);
+  expect((await quorate(['restore', join(folder, 'all'), '--new-cluster', join(folder, 'new')])).code).toBe(0);
+  expect(readdirSync(join(folder, 'new'))).toEqual(['a', 'a.2', 'b', 'b.2']);
 });
 
 it('restore accepts the backup of a machine', async () => {

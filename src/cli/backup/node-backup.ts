@@ -1,0 +1,65 @@
+import { credentialsOf } from '../../client/requests/credentials.ts';
+import { openStream } from '../../client/requests/open-stream.ts';
+import { BackupReader } from '../../features/backups/backup-reader.ts';
+import { receiveBackup } from '../../features/backups/backup-transfer.ts';
+import type { FoundBackup } from '../../features/backups/restored-cluster.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
+import { storedIdentity } from '../../replication/membership/joining/data-folder.ts';
+import type { Checksum32, StateTable } from '../../storage/devices.ts';
+import type { ClusterAddress } from '../cluster-address.ts';
+import type { TrackProgress } from '../interruptible.ts';
+import { readableCount } from '../progress.ts';
+import { print, say } from '../terminal.ts';
+
+export interface NodeBackup extends FoundBackup {
+  readonly bytes: number;
+}
+
+export interface Transfer {
+  readonly checksum32: Checksum32;
+  readonly signal: AbortSignal;
+  readonly track: TrackProgress;
+}
+
+/**
+ * Copies the node at the first URL to an empty table, and verifies the copy. Errors: ClientError if the node does not
+ * send its data; FatalError if the transfer breaks off.
+ */
+export async function backupNode(
+  address: ClusterAddress,
+  state: StateTable,
+  { checksum32, signal, track }: Transfer,
+): Promise<NodeBackup> {
+  const [url = ''] = address.urls;
+  const { body, headers } = await openStream(url, '/v1/backup', signal, credentialsOf(address));
+  const expected = Number(headers.get('quorate-objects') ?? 0);
+  const steps = {
+    received: track('objects received', expected),
+    readBack: track('objects read back', expected),
+  };
+  const metadata = await receiveBackup(chunksOf(url, body, signal), state, checksum32, steps);
+  const identity = storedIdentity(BackupReader.ofTable(state, checksum32));
+  if (identity === undefined) throw new FatalError(`the backup from ${url} does not say which node it is of`);
+  return { identity, metadata, bytes: state.space().bytes };
+}
+
+export async function reportBackup(folder: string, { identity, metadata, bytes }: NodeBackup): Promise<void> {
+  for (const gap of metadata.gaps) say(`${folder}: ${gap}`);
+  const size = `${(bytes / 1e6).toFixed(1)} MB`;
+  await print(`${folder}: ${readableCount(metadata.objects)} objects of ${identity.node}, ${size}, verified\n`);
+}
+
+export const hasGaps = ({ metadata }: NodeBackup): boolean => metadata.gaps.length > 0;
+
+async function* chunksOf(
+  url: string,
+  body: AsyncIterable<Uint8Array>,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array, void> {
+  try {
+    yield* body;
+  } catch (error) {
+    signal.throwIfAborted();
+    throw new FatalError(`the connection with ${url} broke before the backup was complete`, 1, { cause: error });
+  }
+}
