@@ -1,15 +1,5 @@
 # A checked backup every night, of the cluster in kubernetes.yaml.
-# `kubectl delete` with this file, or with `-k`, deletes the claim and all backups in it.
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata:
-  name: quorate-backups
-spec:
-  accessModes: [ReadWriteOnce]
-  resources:
-    # Eight backups of three nodes with 10 GB each, and a copy of the cluster while it is checked.
-    requests: { storage: 300Gi }
----
+# The backups are in the claim of kubernetes-backup-claim.yaml.
 apiVersion: batch/v1
 kind: CronJob
 metadata:

@@ -48,13 +48,16 @@ require_stopped() {
 # Reads what helpers and new claims take from the StatefulSet, as JSON, and the numbers of the pods that have a claim.
 read_cluster() {
   template='{.spec.volumeClaimTemplates[0].spec}{"\n"}'
-  for field in affinity.podAntiAffinity affinity.nodeAffinity nodeSelector tolerations imagePullSecrets securityContext \
-    'volumes[?(@.name=="secret")]' 'containers[0].image' 'containers[0].env' 'containers[0].resources' 'containers[0].securityContext'; do
+  template="$template{.spec.template.metadata.labels}"'{"\n"}'
+  for field in affinity affinity.nodeAffinity topologySpreadConstraints nodeSelector tolerations schedulerName priorityClassName \
+    runtimeClassName serviceAccountName imagePullSecrets securityContext 'volumes[?(@.name=="secret")]' 'containers[0].image' \
+    'containers[0].imagePullPolicy' 'containers[0].env' 'containers[0].envFrom' 'containers[0].resources' 'containers[0].securityContext'; do
     template="$template{.spec.template.spec.$field}"'{"\n"}'
   done
   fields=$(get "$template" statefulset quorate)
-  for field in claim_spec anti_affinity node_affinity node_selector tolerations pull_secrets pod_security \
-    secret image environment resources container_security; do
+  for field in claim_spec labels affinity node_affinity spread node_selector tolerations scheduler priority_class \
+    runtime_class service_account pull_secrets pod_security secret image \
+    pull_policy environment environment_sources resources container_security; do
     read -r "${field?}" || true
   done <<END
 $fields
@@ -98,41 +101,49 @@ remove_helpers() {
   kube delete pods -l app=quorate-helper --ignore-not-found > /dev/null
 }
 
+# for_helpers JSON: makes the nodes' labels, or their rules for placement, refer to the helpers of their claims.
+# Helpers cannot have the label `app: quorate`, by which the StatefulSet and the Services find their pods.
+for_helpers() {
+  printf '%s\n' "$1" | sed -E 's/"app":"quorate"/"app":"quorate-helper","folder":"data"/g
+    s/("key":"app","operator":"In","values":\[[^]]*)"quorate"([^]]*\]\})/\1"quorate-helper"\2,{"key":"folder","operator":"NotIn","values":["backups"]}/g'
+}
+
 # start_helper NAME CLAIM FOLDER: starts the idle pod quorate-helper-NAME, with the nodes' image, user and settings.
 start_helper() {
-  affinity=
-  # A new claim is bound to the machine of its first pod, so those of nodes need different machines, as nodes do.
-  if [ "$1" != backups ] && [ -n "$anti_affinity" ]; then
-    affinity="{ topologyKey: kubernetes.io/hostname, labelSelector: { matchLabels: { app: quorate-helper, folder: data } } }"
+  if [ "$1" = backups ]; then
+    own_labels='{ app: quorate-helper, folder: backups }' own_affinity="{ nodeAffinity: $node_affinity }" own_spread=''
+  else
+    # A new claim is bound to the machine of its first pod, so its helper is placed exactly as its node would be.
+    own_labels=$(for_helpers "$labels") own_affinity=$(for_helpers "$affinity") own_spread=$(for_helpers "$spread")
   fi
   kube create -f - > /dev/null <<END
 apiVersion: v1
 kind: Pod
 metadata:
   name: quorate-helper-$1
-  labels: { app: quorate-helper, folder: ${3##*/} }
+  labels: $own_labels
 spec:
   restartPolicy: Never
   terminationGracePeriodSeconds: 1
   enableServiceLinks: false
   automountServiceAccountToken: false
-  affinity:
-    nodeAffinity: $node_affinity
-    podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [$affinity] }
-  topologySpreadConstraints:
-    - topologyKey: topology.kubernetes.io/zone
-      maxSkew: 1
-      whenUnsatisfiable: ScheduleAnyway
-      labelSelector: { matchLabels: { app: quorate-helper, folder: data } }
+  affinity: $own_affinity
+  topologySpreadConstraints: $own_spread
   nodeSelector: $node_selector
   tolerations: $tolerations
+  schedulerName: $scheduler
+  priorityClassName: $priority_class
+  runtimeClassName: $runtime_class
+  serviceAccountName: $service_account
   imagePullSecrets: $pull_secrets
   securityContext: $pod_security
   containers:
     - name: helper
       image: $image
+      imagePullPolicy: $pull_policy
       command: [sleep, '86400']
       env: $environment
+      envFrom: $environment_sources
       resources: $resources
       securityContext: $container_security
       volumeMounts:

@@ -37,7 +37,6 @@ mark_folders() {
 
 clean_up() {
   [ -z "$unfinished" ] || echo 'Do not start the nodes before this script has finished. Run it again, with the same node.' >&2
-  rm "$output"
   remove_helpers
 }
 
@@ -47,27 +46,23 @@ for argument; do
   if [ "$argument" = --yes ]; then yes=--yes; else options="$options $argument"; fi
 done
 survivor=${node%%.*}
-interactive=-i
-[ ! -t 0 ] || interactive=-it
 
 require_stopped
 read_cluster
 has "${survivor#quorate-}" "$bound" || fail "the claim data-$survivor has no volume: expected a node whose volume has survived"
 remove_helpers
-output=$(mktemp)
 trap clean_up EXIT
 trap 'exit 1' INT TERM HUP
 reach_bound_claims
 for ordinal in $bound; do require_open "$ordinal"; done
 
 unfinished=yes
-# The operator must see the question at once, so this cannot use `within`. The command's own last words are its marker.
-kube exec $interactive "quorate-helper-${survivor#quorate-}" -- \
-  env "QUORATE_ID=$survivor" quorate recover --data "data/$node" $yes | tee "$output"
-grep -q '^The new metadata group is ready' "$output" || fail "\`quorate recover\` has not reported success"
-
-# Before its question, the command has named all members.
-members=$(sed -n '/^Do this only if/p' "$output" | grep -oE 'quorate-[0-9]+(\.[0-9]+)?')
+# The question comes on stderr, and `-i` passes the answer on. With `-t`, kubectl 1.35.0 panics if its output is a pipe.
+members=$(answer_of '`quorate recover`' exec -i "quorate-helper-${survivor#quorate-}" -- \
+  env "QUORATE_ID=$survivor" sh -ec 'result=$(quorate recover --json "$@")
+    node -p "JSON.parse(process.argv[1]).members.join(os.EOL)" "$result"
+    echo '$MARKER sh --data "data/$node" $yes)
+members=$(echo "$members" | grep -xE 'quorate-[0-9]+(\.[0-9]+)?')
 last=$(echo "$members" | cut -d - -f 2 | cut -d . -f 1 | sort -n | tail -n 1)
 # A StatefulSet has no gaps, so the pods of former members start too.
 ordinals=$( (seq 0 "$last" && echo "$bound") | sort -nu)

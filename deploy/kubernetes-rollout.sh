@@ -2,6 +2,7 @@
 # Replaces the outdated pods of kubernetes.yaml, one at a time. Run it after `kubectl apply` or `kubectl rollout restart`.
 # `kubectl rollout status` does not work with the strategy OnDelete: wait for this script instead.
 # It evicts pods instead of deleting them, so Kubernetes refuses any step that would exceed the disruption budget.
+# It also creates the claim for backups, if their job lacks it.
 # Arguments are passed to kubectl, such as `--namespace NAME`. Exits with 1 if it cannot replace a pod for PATIENCE seconds,
 # or if the StatefulSet has too few replicas or processes for the cluster's members.
 set -eu
@@ -35,6 +36,12 @@ check_members() {
   refusal='No pod can name the members.'
   return 1
 }
+
+# `kubectl apply -k` must not know this claim, or `kubectl delete -k` would delete it.
+if [ -n "$(kubectl "$@" get cronjob quorate-backup --ignore-not-found -o name)" ]; then
+  claim=$(kubectl "$@" get pvc quorate-backups --ignore-not-found -o name)
+  [ -n "$claim" ] || kubectl "$@" create -f "$(dirname "$0")/kubernetes-backup-claim.yaml"
+fi
 
 while [ "$(date +%s)" -lt "$deadline" ]; do
   state=$(kubectl "$@" get statefulset quorate -o jsonpath="$fields")

@@ -105,7 +105,7 @@ function typeErrors(manifests: readonly Manifest[]): string {
 }
 
 it('gives Kubernetes only fields that it knows', () => {
-  const manifests = ['kubernetes.yaml', 'kubernetes-backup.yaml'].flatMap((name) => manifestsIn(`deploy/${name}`));
+  const manifests = ['', '-backup', '-backup-claim'].flatMap((end) => manifestsIn(`deploy/kubernetes${end}.yaml`));
   const [service] = manifests;
   const mistaken = { ...service, spec: { ...service.spec, publishNotReadyAddress: true } };
   // The mistake is there to show that one would be found.
@@ -227,6 +227,15 @@ describe('kubernetes-backup.yaml', () => {
   const job = manifests.find(({ kind }) => kind === 'CronJob');
   const [container] = job.spec.jobTemplate.spec.template.spec.containers;
 
+  const [claim] = manifestsIn('deploy/kubernetes-backup-claim.yaml');
+
+  it('uses a claim that `kubectl delete -k` does not find', () => {
+    const { volumes } = job.spec.jobTemplate.spec.template.spec;
+    expect(volumes[0].persistentVolumeClaim.claimName).toBe(claim.metadata.name);
+    expect(manifests.map(({ kind }) => kind)).toEqual(['CronJob']);
+    expect(projectFile('deploy/kustomization.yaml').text).not.toMatch(/- kubernetes-backup-claim/);
+  });
+
   it('runs the script of the image, in the cluster of kubernetes.yaml', () => {
     const [, script = '', folder] = container.command;
     const home = /^COPY --from=build \S+ (\S+)$/m.exec(dockerfile)?.[1] ?? '';
@@ -248,7 +257,7 @@ describe('kubernetes-backup.yaml', () => {
     const storageOf = ({ spec }: Manifest): number => gibOf(spec.resources.requests.storage);
     const clusterGib = (set.replicas * storageOf(set.volumeClaimTemplates[0])) / 2;
     // Seven are kept, one is made, and one is restored.
-    expect(storageOf(manifests[0])).toBeGreaterThanOrEqual(9 * clusterGib);
+    expect(storageOf(claim)).toBeGreaterThanOrEqual(9 * clusterGib);
     const nodeGib = gibOf(set.template.spec.containers[0].resources.limits.memory);
     expect(gibOf(container.resources.limits.memory)).toBeGreaterThanOrEqual(set.replicas * nodeGib);
     expect(job.spec.jobTemplate.spec.activeDeadlineSeconds).toBeLessThan(24 * 3600);

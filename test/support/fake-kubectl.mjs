@@ -1,7 +1,7 @@
 /**
  * Stands in for `kubectl` and its cluster, as far as the scripts of deploy/ use them. The folder in KUBERNETES holds
  * `state.json`, and a folder for each claim. Commands for a pod run here, with its claim's folder in place of the mount.
- * The file `events` gets a line for each pod that is created, and for each wait.
+ * The file `events` gets a line for each pod that is created, and for each wait. `pod.NAME.json` keeps each pod.
  */
 import { spawnSync } from 'node:child_process';
 import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -11,7 +11,7 @@ const inFolder = (name) => join(process.env.KUBERNETES, name);
 const [stateFile, claims, helpers, events] = ['state.json', 'claims', 'helpers', 'events'].map(inFolder);
 const state = JSON.parse(readFileSync(stateFile, 'utf8'));
 /** `unbound` lists claims without a volume, and `stuck` helper pods that never start. */
-const { replicas, pods, outdated = [], members = [], unbound = [], stuck = [] } = state;
+const { replicas, pods, outdated = [], members = [], unbound = [], stuck = [], podTemplate = {} } = state;
 const args = process.argv.slice(2);
 const line = args.join(' ');
 const template = args.at(-1);
@@ -25,10 +25,18 @@ function statefulSetFields() {
   if (template.includes('QUORATE_PROCESSES')) return state.processes ?? 1;
   if (template.includes('replicas')) return replicas;
   const fields = template.split('{"\\n"}').slice(0, -1);
-  return lines(fields.map((field) => (field.includes('.volumes[') ? '{"name":"secret"}' : '')));
+  return lines(fields.map((field) => (field.includes('.volumes[') ? '{"name":"secret"}' : fieldOfPod(field))));
+}
+
+function fieldOfPod(field) {
+  const path = /^\{\.spec\.template\.(.*)\}$/.exec(field)?.[1].match(/\w+/g) ?? ['none'];
+  const value = path.reduce((parent, name) => parent?.[name], podTemplate) ?? '';
+  return typeof value === 'string' ? value : JSON.stringify(value);
 }
 
 function get() {
+  if (args[1] === 'cronjob') return state.hasBackupJob ? args[2] : '';
+  if (line.includes('--ignore-not-found')) return existsSync(join(claims, args[2])) ? args[2] : '';
   if (args[1] === 'statefulset') return statefulSetFields();
   if (line.includes('controller-revision-hash')) return outdated.map((pod) => `${pod},,True`).join(' ');
   if (line.includes('app=quorate-helper'))
@@ -46,12 +54,13 @@ function refuse(reason) {
   process.exit(1);
 }
 
-async function create() {
+async function create(file) {
   const { parse } = await import('yaml');
-  const { kind, metadata, spec } = parse(readFileSync(0, 'utf8'));
+  const { kind, metadata, spec } = parse(readFileSync(file === '-' ? 0 : file, 'utf8'));
   const path = join(kind === 'Pod' ? helpers : claims, metadata.name);
   if (existsSync(path)) refuse(`${metadata.name} already exists`);
-  if (kind !== 'Pod') return mkdirSync(path);
+  if (kind !== 'Pod') return mkdirSync(path, { recursive: true });
+  writeFileSync(inFolder(`pod.${metadata.name}.json`), JSON.stringify({ metadata, spec }));
   const name = spec.volumes[0].persistentVolumeClaim.claimName;
   const { mountPath } = spec.containers[0].volumeMounts[0];
   mkdirSync(helpers, { recursive: true });
@@ -84,9 +93,10 @@ else if (line.startsWith('create --raw'))
     stateFile,
     JSON.stringify({ ...state, outdated: outdated.filter((pod) => !line.includes(`/${pod}/`)) }),
   );
-else if (line === 'create -f -') await create();
+else if (line.startsWith('create -f')) await create(args[2]);
 else if (line.startsWith('delete pods')) rmSync(helpers, { recursive: true, force: true });
 else if (line.startsWith('describe pod')) console.log(`Name: ${args[2]}\nEvents:\n  FailedScheduling of ${args[2]}`);
+else if (/^exec -i?t/.test(line)) refuse('kubectl 1.35.0 panics if it has a terminal and its output is a pipe');
 else if (args[0] === 'exec') process.exitCode = exec(args[args.indexOf('--') - 1], args.slice(args.indexOf('--') + 1));
 else if (args[0] === 'wait') wait();
 else throw new Error(`an unexpected call: kubectl ${line}`);

@@ -54,6 +54,15 @@ describe('kubernetes-rollout.sh', () => {
     expect(spawnSync('sh', ['deploy/kubernetes-rollout.sh'], options)).toMatchObject({ status: 1, stdout: '' });
   });
 
+  it('creates the claim for backups, once their job exists', () => {
+    const claim = join(folder, 'claims', 'quorate-backups');
+    onTestFinished(() => rmSync(claim, { recursive: true, force: true }));
+    for (const hasBackupJob of [false, true, true]) {
+      setState({ ...three, hasBackupJob });
+      expect([script('rollout').status, existsSync(claim)]).toEqual([0, hasBackupJob]);
+    }
+  });
+
   it('needs no pod for a node that waits or was replaced', () => {
     setState({ ...three, outdated: ['quorate-1'], members: members('active', 'active', 'active', 'waiting', 'down') });
     expect(script('rollout')).toMatchObject({ status: 0, stdout: 'replacing quorate-1\nall 3 pods are up to date\n' });
@@ -98,7 +107,8 @@ describe('with backups of two nodes', () => {
     await whileRunning(() => {
       for (const name of [EARLIER, LATEST]) {
         quorate('put', 'notes', 'day', name);
-        for (const id of ids) quorate('backup', claim('quorate-backups', name, id), '--node', id);
+        if (name === LATEST) quorate('backup', claim('quorate-backups', name));
+        else for (const id of ids) quorate('backup', claim('quorate-backups', name, id), '--node', id);
       }
     });
     cpSync(claim('quorate-backups', EARLIER), claim('quorate-backups', '2027-01-03T03-00-00.partial'), {
@@ -212,6 +222,42 @@ describe('with backups of two nodes', () => {
     expect(stderr).not.toMatch(/delete|quorate-helper-0/);
   });
 
+  it('helpers are placed and started by the rules of the nodes, among themselves', () => {
+    const term = (labelSelector: object) => ({ labelSelector, topologyKey: 'kubernetes.io/hostname' });
+    const rules = (matchLabels: object, matchExpressions: readonly object[]) => ({
+      affinity: {
+        podAntiAffinity: {
+          preferredDuringSchedulingIgnoredDuringExecution: [{ podAffinityTerm: term({ matchLabels }), weight: 100 }],
+          requiredDuringSchedulingIgnoredDuringExecution: [term({ matchLabels: { app: 'quorate-web' } })],
+        },
+      },
+      topologySpreadConstraints: [term({ matchExpressions })],
+    });
+    const among = (app: string) => ({ key: 'app', operator: 'In', values: [app, 'other'] });
+    const labels = { app: 'quorate', team: 'shop' };
+    const common = {
+      serviceAccountName: 'quorate',
+      priorityClassName: 'high',
+      containers: [{ imagePullPolicy: 'Never' }],
+    };
+    const podTemplate = { metadata: { labels }, spec: { ...common, ...rules(labels, [among('quorate')]) } };
+    setState({ ...STOPPED, podTemplate, stuck: ['quorate-helper-1'] });
+    script('restore', '--overwrite');
+
+    const helper = (name: string) => JSON.parse(readFileSync(join(folder, `pod.quorate-helper-${name}.json`), 'utf8'));
+    const own = { app: 'quorate-helper', folder: 'data', team: 'shop' };
+    const expressions = [among('quorate-helper'), { key: 'folder', operator: 'NotIn', values: ['backups'] }];
+    expect(helper('0')).toMatchObject({ metadata: { labels: own }, spec: { ...common, ...rules(own, expressions) } });
+    expect(helper('backups').spec).toMatchObject({ ...common, topologySpreadConstraints: null });
+    expect(helper('backups').spec.affinity).toEqual({ nodeAffinity: null });
+  });
+
+  it.runIf(process.platform === 'linux')('a recovery asks at a terminal, and reads the answer there', () => {
+    const args = ['-qec', 'sh deploy/kubernetes-recover.sh quorate-1', '/dev/null'];
+    const { status, stdout } = spawnSync('script', args, { env, encoding: 'utf8', input: 'y\n' });
+    expect([status, stdout]).toEqual([0, expect.stringMatching(/Bootstrap a new.*recovered from quorate-1/s)]);
+  });
+
   it('a recovery that is cut short fails', () => {
     setState({ ...STOPPED, isExecCut: true });
     const stderr = expect.stringContaining('was cut short');
@@ -219,7 +265,7 @@ describe('with backups of two nodes', () => {
   });
 
   it('a recovery that is not confirmed fails, and marks no folder', () => {
-    const stderr = expect.stringContaining('has not reported success');
+    const stderr = expect.stringMatching(/Bootstrap a new metadata group\?.*nothing was changed/s);
     expect(script('recover', 'quorate-1')).toMatchObject({ status: 1, stderr });
     expect(existsSync(claim('data-quorate-0', 'quorate-0', 'join'))).toBe(false);
   });
