@@ -1,8 +1,8 @@
 import { DecodeError } from '../../core/bytes.ts';
 import { FatalError, StoreError } from '../../platform/contracts/errors.ts';
 import type { Checksum32, StateEntry, StateTable } from '../../storage/devices.ts';
-import type { StateFileReader } from '../../storage/state/pages/state-file-reader.ts';
-import { checkedContent, EVERYTHING, metaStateKey } from '../../storage/state/state-format.ts';
+import type { StateFileReader, UnreadEntry } from '../../storage/state/pages/state-file-reader.ts';
+import { type Bounds, checkedContent, EVERYTHING, isBefore, metaStateKey } from '../../storage/state/state-format.ts';
 
 const ENTRIES_PER_STEP = 500;
 const STEP_BYTES = 4 << 20;
@@ -11,7 +11,7 @@ const STEP_BYTES = 4 << 20;
 export class BackupReader {
   /** `name`: what errors call the backup, such as `the backup nightly/n2`. */
   constructor(
-    private readonly stored: Pick<StateFileReader, 'get' | 'entries'>,
+    private readonly stored: Pick<StateFileReader, 'get' | 'entries' | 'around'>,
     private readonly checksum32: Checksum32,
     readonly name: string,
   ) {}
@@ -23,6 +23,9 @@ export class BackupReader {
       *entries() {
         yield* state.range(...EVERYTHING);
       },
+      *around(bounds: Bounds) {
+        for (const { key, value } of state.range(...bounds)) yield { key, read: () => value };
+      },
     };
     return new BackupReader(stored, checksum32, 'the backup');
   }
@@ -33,6 +36,20 @@ export class BackupReader {
       const value = this.stored.get(key);
       return value && this.verified({ key, value }, ` (record ${name})`).value;
     });
+  }
+
+  /** The entries of a range, in key order. Each is checked when its value is read, which the caller must not omit. */
+  *range(bounds: Bounds): Generator<UnreadEntry, undefined> {
+    try {
+      for (const entry of this.stored.around(bounds)) {
+        const { key } = entry;
+        const read = () => readable(this.name, () => this.verified({ key, value: entry.read() }).value);
+        if (isBefore(key, bounds[0]) || !isBefore(key, bounds[1])) read();
+        else yield { key, read };
+      }
+    } catch (error) {
+      throw named(this.name, error);
+    }
   }
 
   /** All entries in key order, a batch per event-loop tick. */

@@ -1,30 +1,14 @@
-import { tryDecode } from '../../core/bytes.ts';
-import {
-  type Container,
-  decodeContainer,
-  EMPTY_CONTAINER,
-  encodeContainer,
-  fill,
-  isEmptyContainer,
-  merge,
-  strip,
-} from '../../core/causality/container.ts';
+import { encodeContainer, isEmptyContainer } from '../../core/causality/container.ts';
 import { type DotSet, EMPTY_DOTS, union } from '../../core/causality/dot-set.ts';
-import { NO_TIMESTAMP } from '../../core/causality/timestamp.ts';
-import { bucketsDeletedSince } from '../../core/cluster/bucket-deletion.ts';
-import type { ClusterState } from '../../core/cluster/cluster-state.ts';
-import { bucketOf, type ObjectKey, type Partition } from '../../core/ids.ts';
-import { isPageKey, ownerKeyOf } from '../../core/pages/page-keys.ts';
-import { withSharedTouches } from '../../core/races/shared-touches.ts';
-import { reduce } from '../../core/reduction/reduction.ts';
+import type { ObjectKey, Partition } from '../../core/ids.ts';
 import type { Hashes } from '../../platform/system/hash.ts';
-import { predateBucket } from '../../replication/replica/deleted-buckets.ts';
 import { decodeHint, encodeHint, HINTS, parseHintKey } from '../../replication/replica/hints/hint-format.ts';
 import type { Checksum32, StateEntry, StateTable } from '../../storage/devices.ts';
 import { clockValue, parseStateKey } from '../../storage/state/state-format.ts';
 import type { BackupReader } from './backup-reader.ts';
 import { BackupTable, BackupVerifier } from './backup-table.ts';
 import { requireComplete, type Step } from './backup-transfer.ts';
+import { Contribution, type Copy, mergeCopies } from './merged-copies.ts';
 import type { FoundBackup, RestoredCluster } from './restored-cluster.ts';
 import { SplitPartitions } from './split-partitions.ts';
 
@@ -42,8 +26,7 @@ const KEYS_PER_STEP = 500;
  *
  * Backups of a running cluster differ by the writes that arrived between them. Each table gets the state to which
  * anti-entropy would bring the owners: for every key the merge of the filled containers, and for every partition the
- * union of the clocks. So the restored owners are in sync before they serve. A backup contributes nothing to a bucket
- * that was deleted after it was copied (rule bucket-stays-deleted).
+ * union of the clocks. So the restored owners are in sync before they serve.
  *
  * This is a k-way merge: all backups are read side by side in key order, each entry once. Errors: FatalError, if one of
  * them is damaged.
@@ -73,7 +56,8 @@ export async function mergeBackups(
       putAll(parsed.partition, key, clockValue(causalClock));
     } else if (parsed.kind === 'object') {
       const copies = inputs.flatMap((input, i) => input.copyOf(parsed.partition, parsed.key, values[i]) ?? []);
-      putAll(parsed.partition, key, merged(plan.state, parsed.key, copies, clocks.get(parsed.partition) ?? EMPTY_DOTS));
+      const merged = mergeCopies(plan.state, parsed.key, copies, clocks.get(parsed.partition) ?? EMPTY_DOTS);
+      if (!isEmptyContainer(merged)) putAll(parsed.partition, key, Uint8Array.from(encodeContainer(merged)));
     }
     const full = inputs.filter(({ target }) => target.isFull);
     if (full.length > 0) await Promise.all(full.map(({ target }) => target.flush()));
@@ -90,52 +74,6 @@ function firstKey(inputs: readonly MergeInput[]): Uint8Array | undefined {
   return first;
 }
 
-/** What one backup has of a key, with the clock of its partition. */
-interface Copy {
-  readonly value: Uint8Array | undefined;
-  readonly causalClock: DotSet;
-}
-
-/**
- * Merges and reduces the copies of a key as a replica does (rule one-merge). Undefined if nothing is left.
- *
- * The settings in a backup may be outdated, so nothing is dropped by LWW or by expiry. The restored owners do that, and
- * delete the losers of racing puts, which takes a write.
- */
-function merged(
-  state: ClusterState,
-  key: ObjectKey,
-  copies: readonly Copy[],
-  causalClock: DotSet,
-): Uint8Array | undefined {
-  const { siblings, context } = isPageKey(key) ? anyPage(copies) : strip(joined(copies), causalClock);
-  const isLww = (): boolean => state.buckets.get(bucketOf(key))?.conflict === 'lww';
-  // One malformed version must not prevent the restore of all other keys.
-  const reduced = tryDecode(() => reduce(withSharedTouches(siblings, siblings, isLww), NO_TIMESTAMP)) ?? siblings;
-  const stored = { siblings: predateBucket(state, key, siblings) ? [] : reduced, context };
-  return isEmptyContainer(stored) ? undefined : Uint8Array.from(encodeContainer(stored));
-}
-
-/**
- * A page stays if any backup has it. Its deletion is valid only with the version that no longer reaches it (rule
- * sweep-older-pages), and a backup may have the one without the other. The restored owners sweep the pages that they do
- * not need.
- */
-function anyPage(copies: readonly Copy[]): Container {
-  const stored = copies.flatMap(({ value }) => (value ? [decodeContainer(value).siblings] : []));
-  return { siblings: stored.find((siblings) => siblings.length > 0) ?? [], context: EMPTY_DOTS };
-}
-
-function joined(copies: readonly Copy[]): Container {
-  const first = copies[0]?.value;
-  // Most keys are equal in all backups.
-  if (first !== undefined && copies.every(({ value }) => value !== undefined && Buffer.compare(value, first) === 0))
-    return decodeContainer(first);
-  return copies
-    .map(({ value, causalClock }) => fill(value ? decodeContainer(value) : EMPTY_CONTAINER, causalClock))
-    .reduce(merge, EMPTY_CONTAINER);
-}
-
 function* eachEntryOf(source: BackupReader): Generator<StateEntry, undefined> {
   for (const entries of source.entries()) yield* entries;
 }
@@ -147,9 +85,7 @@ class MergeInput {
   next: StateEntry | undefined;
   readonly target: BackupTable;
   private readonly entries: Iterator<StateEntry, undefined>;
-  /** The buckets that were deleted after the hints were copied, and after each partition was. */
-  private readonly deletedInHints: ReadonlySet<string>;
-  private readonly deletedInPartitions: readonly ReadonlySet<string>[];
+  private readonly contribution: Contribution;
 
   constructor(
     private readonly folder: RestoredFolder,
@@ -157,9 +93,7 @@ class MergeInput {
     private readonly split: SplitPartitions,
     checksum32: Checksum32,
   ) {
-    const { hints, partitions } = folder.metadata.copiedIn;
-    this.deletedInHints = bucketsDeletedSince(plan.state, hints);
-    this.deletedInPartitions = partitions.map((since) => bucketsDeletedSince(plan.state, since));
+    this.contribution = new Contribution(plan.state, folder.metadata.copiedIn);
     this.check = new BackupVerifier(folder.source.name);
     this.target = new BackupTable(folder.target, checksum32);
     this.entries = eachEntryOf(folder.source);
@@ -174,17 +108,15 @@ class MergeInput {
     return this.check.take(next) ? next.value : undefined;
   }
 
-  /** Undefined if the backup has no replica of the partition, or one with an earlier bucket of that name. */
   copyOf(partition: Partition, key: ObjectKey, value: Uint8Array | undefined): Copy | undefined {
     const causalClock = this.check.clockOf(partition);
-    const isDeleted = this.deletedInPartitions[partition]?.has(bucketOf(ownerKeyOf(key)));
-    return causalClock.length === 0 || isDeleted ? undefined : { value, causalClock };
+    return this.contribution.hasCopyOf(partition, causalClock, key) ? { value, causalClock } : undefined;
   }
 
   /** A hint of a deleted bucket loses its values, but keeps its dots, or the owners' clocks would keep gaps. */
   restoredRecord(name: string, value: Uint8Array | undefined): Uint8Array | undefined {
     if (value === undefined || !name.startsWith(HINTS)) return value;
-    if (!this.deletedInHints.has(bucketOf(parseHintKey(name).key))) return value;
+    if (this.contribution.keepsHintsOf(parseHintKey(name).key)) return value;
     const { writes, ...header } = decodeHint(value);
     const container = { ...writes.container, siblings: [] };
     return Uint8Array.from(encodeHint({ ...header, writes: { ...writes, container } }));

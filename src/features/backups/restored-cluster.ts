@@ -158,7 +158,8 @@ function hasAllData(backup: FoundBackup, partition: Partition): boolean {
 const numberOf = ({ identity, metadata }: FoundBackup): MemberNumber | undefined =>
   metadata.state.members.find(({ id }) => id === identity.node)?.number;
 
-function latestOf([first, ...others]: readonly FoundBackup[]): FoundBackup {
+/** The backup with the latest state. Errors: FatalError (2), if the backups are not of one cluster. */
+export function latestOf([first, ...others]: readonly FoundBackup[]): FoundBackup {
   if (first === undefined) throw new FatalError('expected a backup', 2);
   const nodes = new Set([first.identity.node]);
   let latest = first;

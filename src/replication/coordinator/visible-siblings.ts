@@ -30,7 +30,11 @@ export function visibleSiblings(
   key: ObjectKey,
   siblings: readonly Sibling[],
 ): readonly SiblingView[] {
-  const visible = replicas.visible(key, siblings);
+  return viewsOf(replicas.visible(key, siblings));
+}
+
+/** One view for each value, and one for each CRDT, whatever the number of its entries. */
+export function viewsOf(visible: readonly Sibling[]): readonly SiblingView[] {
   const values = valuesIn(visible).map(siblingView);
   return values.length === visible.length ? values : [...values, ...mergedValues(visible).map(mergedView)];
 }

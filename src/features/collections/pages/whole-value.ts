@@ -8,6 +8,8 @@ import { CONTENT_TYPES, jsonParts } from '../types/json-form.ts';
 import { valueIn } from '../types/stored-value.ts';
 import { type Collection, sizeOf } from '../types/value.ts';
 
+export type ShownPages = Pick<PageAccess, 'read' | 'runPaced' | 'hold'>;
+
 /** The default limit of values. Even if the limit is lowered, collections up to this size can be read in one piece. */
 const WHOLE_BYTES_MIN = 1024 * 1024;
 const PART_MEMBERS = 1000;
@@ -24,7 +26,7 @@ export async function wholeValue(head: SiblingView, pages: PageAccess, valueByte
 }
 
 /** As {@link wholeValue}, but a collection that is too large is only described. */
-export async function shownValue(head: SiblingView, pages: PageAccess, valueBytes: number): Promise<SiblingView> {
+export async function shownValue(head: SiblingView, pages: ShownPages, valueBytes: number): Promise<SiblingView> {
   const { contentBytes: bytes } = totalsOfHead(head.value);
   const value = collectionIn(head, pages);
   if (bytes > Math.max(WHOLE_BYTES_MIN, valueBytes))
@@ -46,4 +48,4 @@ function withoutValue(head: SiblingView): SiblingView {
 }
 
 /** Only collections are paged. Their type and size need no page. */
-const collectionIn = (head: SiblingView, pages?: PageAccess): Collection => valueIn(head, pages) as Collection;
+const collectionIn = (head: SiblingView, pages?: ShownPages): Collection => valueIn(head, pages) as Collection;

@@ -4,11 +4,11 @@ import { createMiddleware } from 'hono/factory';
 import { z } from 'zod';
 import type { RequestsView } from '../../../admin/request-history.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
+import { DEFAULT_CONTENT_TYPE } from '../../../replication/coordinator/sibling-json.ts';
 import type { Environment } from '../environment.ts';
 import type { HttpContext } from '../http-context.ts';
 import { allow } from '../middleware/allow.ts';
 import { fieldsOnly } from '../request/request-body.ts';
-import { DEFAULT_CONTENT_TYPE } from '../response/representations.ts';
 import { timeLeft } from './cluster-change.ts';
 import { accept, parameter } from './validation.ts';
 

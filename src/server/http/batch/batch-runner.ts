@@ -7,6 +7,7 @@ import { StoreError } from '../../../platform/contracts/errors.ts';
 import { jsonValue } from '../../../platform/encoding/json-value.ts';
 import { packDocument } from '../../../platform/encoding/message-pack.ts';
 import type { GetResult, SiblingView, WriteRequest, WriteResult } from '../../../replication/coordinator/api.ts';
+import { siblingFields, versionFields } from '../../../replication/coordinator/sibling-json.ts';
 import { costOfBytes, itemsDemand, patchDemand } from '../../serving/admission/demand.ts';
 import type { Permit, Work } from '../../serving/admission/work.ts';
 import { permissionOf } from '../data/key-requests.ts';
@@ -17,7 +18,7 @@ import { ageOf, type RequestHeaders, traceparentOf } from '../request/request-he
 import { writeCondition } from '../request/write-condition.ts';
 import { outcomeOf } from '../request-runner.ts';
 import { asStoreError } from '../response/error-response.ts';
-import { etagOf, siblingFields, versionFields } from '../response/representations.ts';
+import { etagOf } from '../response/representations.ts';
 import { PROBLEMS } from '../response/response.ts';
 import { type BatchItem, checkOversized, keepingTtl, lineError } from './batch-items.ts';
 

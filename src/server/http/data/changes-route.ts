@@ -9,6 +9,7 @@ import type { FeedEvent, FeedRequest, FeedStep } from '../../../features/feeds/c
 import { LoadProgress } from '../../../features/feeds/load-progress.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import { endsWithin, sleep } from '../../../platform/contracts/ports.ts';
+import { siblingJson } from '../../../replication/coordinator/sibling-json.ts';
 import { snapshotDemand } from '../../serving/admission/demand.ts';
 import { type Environment, nodeHandler } from '../environment.ts';
 import type { HttpContext } from '../http-context.ts';
@@ -18,14 +19,7 @@ import { ClientGone, readJson, rejectBody } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { decodeBucket, FEED_PREFIX } from '../request/request-target.ts';
 import { rejectConditionalRead, rejectConditionalWrite } from '../request/write-condition.ts';
-import {
-  EVENTS_TYPE,
-  feedType,
-  LINES_TYPE,
-  listedEtag,
-  siblingJson,
-  withCharset,
-} from '../response/representations.ts';
+import { EVENTS_TYPE, feedType, LINES_TYPE, listedEtag, withCharset } from '../response/representations.ts';
 import { errorEvent, problemText, sendEmpty, sendHead } from '../response/response.ts';
 import { CHUNKS_SHARE, ResponseChunk, type ResponseStream, sendStream } from '../response/response-stream.ts';
 

@@ -7,6 +7,7 @@ import { keyExpiryOf, pieceAt } from '../../../features/collections/types/pieces
 import { valueIn } from '../../../features/collections/types/stored-value.ts';
 import { type Collection, type StoredValue, sizeOf } from '../../../features/collections/types/value.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
+import { isoDate } from '../../../platform/encoding/date-text.ts';
 import type { SiblingView } from '../../../replication/coordinator/api.ts';
 import { keyDemand } from '../../serving/admission/demand.ts';
 import { type Environment, nodeHandler } from '../environment.ts';
@@ -20,7 +21,7 @@ import { checkWriteHeaders, rejectMeta } from '../request/request-headers.ts';
 import { addressAt, COLLECTIONS_PREFIX } from '../request/request-target.ts';
 import { backlogCheck } from '../request/request-turn.ts';
 import { writeCondition } from '../request/write-condition.ts';
-import { isoDate, LINES_TYPE } from '../response/representations.ts';
+import { LINES_TYPE } from '../response/representations.ts';
 import { problemText, sendEmpty, sendHead } from '../response/response.ts';
 import { ResponseChunk, type ResponseStream, sendStream } from '../response/response-stream.ts';
 import { admittedRead, keyTurn, permissionOf, putOf, writeRequest } from './key-requests.ts';

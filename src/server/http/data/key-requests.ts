@@ -4,6 +4,7 @@ import type { Permission } from '../../../core/access/access-rules.ts';
 import type { Condition } from '../../../core/condition.ts';
 import type { Put } from '../../../core/key-change.ts';
 import type { GetRequest, WriteRequest } from '../../../replication/coordinator/api.ts';
+import { DEFAULT_CONTENT_TYPE } from '../../../replication/coordinator/sibling-json.ts';
 import { keyDemand } from '../../serving/admission/demand.ts';
 import type { HttpContext } from '../http-context.ts';
 import { readParameters, type writeParameters } from '../request/query-parameters.ts';
@@ -13,7 +14,6 @@ import { ageOf, type RequestHeaders, traceparentOf } from '../request/request-he
 import type { ObjectAddress } from '../request/request-target.ts';
 import { defaultTimeoutMs, takeTurn } from '../request/request-turn.ts';
 import { rejectConditionalRead } from '../request/write-condition.ts';
-import { DEFAULT_CONTENT_TYPE } from '../response/representations.ts';
 
 const NO_META: NonNullable<RequestHeaders['meta']> = [];
 

@@ -1,12 +1,11 @@
 import { StoreError } from '../../../platform/contracts/errors.ts';
+import { httpDate, isoDate } from '../../../platform/encoding/date-text.ts';
 import type { GetResult, QuorumReport, SiblingView, WriteResult } from '../../../replication/coordinator/api.ts';
+import { DEFAULT_CONTENT_TYPE } from '../../../replication/coordinator/sibling-json.ts';
 import type { HttpContext } from '../http-context.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import {
-  DEFAULT_CONTENT_TYPE,
   etagOf,
-  httpDate,
-  isoDate,
   JSON_TYPE,
   listsEtag,
   preferredType,

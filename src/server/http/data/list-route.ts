@@ -2,6 +2,7 @@ import type { Permission } from '../../../core/access/access-rules.ts';
 import { stringifyExact } from '../../../core/text/exact-json.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { ListedEntry, ListKeysRequest, ListKeysResult } from '../../../replication/coordinator/api.ts';
+import { siblingJson } from '../../../replication/coordinator/sibling-json.ts';
 import { listingDemand } from '../../serving/admission/demand.ts';
 import type { HttpContext } from '../http-context.ts';
 import { LIST_LIMIT_MAX, listParameters } from '../request/query-parameters.ts';
@@ -10,7 +11,7 @@ import type { RequestContext } from '../request/request-context.ts';
 import { decodeBucket, KV_PREFIX } from '../request/request-target.ts';
 import { takeTurn } from '../request/request-turn.ts';
 import { rejectConditionalRead } from '../request/write-condition.ts';
-import { JSON_TYPE, LINES_TYPE, listedEtag, preferredType, siblingJson } from '../response/representations.ts';
+import { JSON_TYPE, LINES_TYPE, listedEtag, preferredType } from '../response/representations.ts';
 import { sendBytes, sendEmpty, sendHead } from '../response/response.ts';
 import { ResponseChunk, type ResponseStream, sendStream } from '../response/response-stream.ts';
 

@@ -4,6 +4,7 @@ import { PreconditionFailed } from '../../../features/linearizable/requests/prec
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import { jsonValue } from '../../../platform/encoding/json-value.ts';
 import { PATCH_TYPES } from '../../../platform/encoding/patch-types.ts';
+import { versionFields } from '../../../replication/coordinator/sibling-json.ts';
 import { fencingHeaders } from '../data/kv-response.ts';
 import { type Environment, RESPONSE_ALREADY_SENT } from '../environment.ts';
 import type { HttpContext } from '../http-context.ts';
@@ -11,7 +12,6 @@ import { ClientGone } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import { traceparentOf } from '../request/request-headers.ts';
 import { isDataArea } from '../request/request-target.ts';
-import { versionFields } from './representations.ts';
 import { sendErrorEvent, sendProblem } from './response.ts';
 
 /** Responds to whatever a route throws with a problem document. A client that has disconnected gets no response. */

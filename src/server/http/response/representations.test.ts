@@ -4,10 +4,11 @@ import { ManualClock } from '../../../../test/support/manual-clock.ts';
 import { actorOf } from '../../../core/causality/dot.ts';
 import { logIndex, memberNumber } from '../../../core/ids.ts';
 import { ERROR_CODES, StoreError } from '../../../platform/contracts/errors.ts';
+import { isoDate } from '../../../platform/encoding/date-text.ts';
 import type { SiblingView } from '../../../replication/coordinator/api.ts';
 import { serverKey } from '../data/generated-keys.ts';
 import { decodeKey, kvAddress, kvPath } from '../request/request-target.ts';
-import { creationTag, etagOf, isoDate, preferredType, siblingsJson, siblingsMultipart } from './representations.ts';
+import { creationTag, etagOf, preferredType, siblingsJson, siblingsMultipart } from './representations.ts';
 import { PROBLEMS, problemText } from './response.ts';
 
 function sibling(counter: number, value: string | Uint8Array): SiblingView {

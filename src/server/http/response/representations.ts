@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto';
 import { bufferOf } from '../../../core/bytes.ts';
 import { formatDot } from '../../../core/causality/dot.ts';
-import { stringifyExact, verbatim } from '../../../core/text/exact-json.ts';
-import { headerText } from '../../../platform/encoding/header-text.ts';
-import { jsonValue } from '../../../platform/encoding/json-value.ts';
+import { stringifyExact } from '../../../core/text/exact-json.ts';
+import { httpDate } from '../../../platform/encoding/date-text.ts';
 import type { SiblingView } from '../../../replication/coordinator/api.ts';
+import { DEFAULT_CONTENT_TYPE, siblingJson } from '../../../replication/coordinator/sibling-json.ts';
 
 export type Representation = 'value' | 'json' | 'multipart';
 
@@ -18,32 +18,9 @@ export const EVENTS_TYPE = 'text/event-stream';
  */
 export const withCharset = (type: string): string => (type.startsWith('text/') ? `${type}; charset=utf-8` : type);
 
-export const DEFAULT_CONTENT_TYPE = 'application/octet-stream';
-
 /** Siblings as JSON. A value is a string whenever its bytes are valid UTF-8, else base64. */
 export function siblingsJson(siblings: readonly SiblingView[]): Buffer {
   return Buffer.from(stringifyExact({ siblings: siblings.map(siblingJson) }));
-}
-
-export const siblingJson = (sibling: SiblingView): object => siblingFields(sibling, jsonValue);
-
-export function siblingFields(sibling: SiblingView, valueFields: (value: Uint8Array) => object): object {
-  return { dot: formatDot(sibling.dot), ...versionFields(sibling, valueFields) };
-}
-
-/** The operation of a map keeps its digits only if these fields are written by {@link stringifyExact}. */
-export function versionFields(
-  { contentType, value, timestampMs, expiresMs, meta, merged, tooLarge }: SiblingView,
-  valueFields: (value: Uint8Array) => object,
-): object {
-  return {
-    contentType: contentType === '' ? DEFAULT_CONTENT_TYPE : headerText(contentType),
-    ...(tooLarge === undefined ? valueFields(value) : { tooLarge }),
-    lastModified: isoDate(timestampMs),
-    ...(expiresMs === undefined ? {} : { expires: isoDate(expiresMs) }),
-    meta: Object.fromEntries(meta.map(([name, text]) => [name, headerText(text)])),
-    ...(merged === undefined ? {} : { type: merged.type, operation: verbatim(merged.operation) }),
-  };
 }
 
 /**
@@ -164,36 +141,6 @@ function parseRange(text: string): MediaRange[] {
   const weight = parameters.find((parameter) => parameter.startsWith('q=')) ?? 'q=1';
   const isRange = /^[^\s/]+\/[^\s/]+$/.test(type) && WEIGHT.test(weight);
   return isRange ? [{ type, q: Number(weight.slice(2)) }] : [];
-}
-
-/** A power of two. */
-const SECONDS_KEPT = 256;
-
-/** Caches the texts of recent seconds: values that are read together were often written within a few. */
-function textOfSecond(format: (date: Date) => string): (second: number) => string {
-  const seconds = new Float64Array(SECONDS_KEPT).fill(Number.NaN);
-  const texts: string[] = new Array(SECONDS_KEPT).fill('');
-  return (second) => {
-    const index = second & (SECONDS_KEPT - 1);
-    if (seconds[index] !== second) {
-      seconds[index] = second;
-      texts[index] = format(new Date(second * 1000));
-    }
-    return texts[index] ?? '';
-  };
-}
-
-const httpSecond = textOfSecond((date) => date.toUTCString());
-const isoSecond = textOfSecond((date) => date.toISOString().slice(0, -'000Z'.length));
-
-export function httpDate(wallMs: number): string {
-  return httpSecond(Math.floor(wallMs / 1000));
-}
-
-/** Formats like `Date.toISOString`, which alone takes a third of the time of writing a batch's item. */
-export function isoDate(wallMs: number): string {
-  const second = Math.floor(wallMs / 1000);
-  return `${isoSecond(second)}${String(Math.floor(wallMs) - second * 1000).padStart(3, '0')}Z`;
 }
 
 /** All methods that some route supports. */

@@ -1,9 +1,10 @@
 import { STATUS_CODES } from 'node:http';
 import { bufferOf } from '../../../core/bytes.ts';
 import type { ErrorCode, StoreError } from '../../../platform/contracts/errors.ts';
+import { httpDate } from '../../../platform/encoding/date-text.ts';
 import { costOfBytes } from '../../serving/admission/demand.ts';
 import type { RequestContext } from '../request/request-context.ts';
-import { EVENTS_TYPE, feedType, httpDate, JSON_TYPE, METHODS, withCharset } from './representations.ts';
+import { EVENTS_TYPE, feedType, JSON_TYPE, METHODS, withCharset } from './representations.ts';
 
 /** Alternating names and values. Each character is one byte. */
 export type FlatHeaders = string[];

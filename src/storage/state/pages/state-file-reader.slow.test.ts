@@ -7,9 +7,10 @@ import { DecodeError } from '../../../core/bytes.ts';
 import type { StateEntry } from '../../devices.ts';
 import { PAGE_HEADER_BYTES } from '../lmdb-file.ts';
 import { LmdbStateTable, STATE_FILE } from '../lmdb-state-table.ts';
-import { EVERYTHING } from '../state-format.ts';
+import { type Bounds, EVERYTHING } from '../state-format.ts';
 import { latestTrees } from './meta-pages.ts';
 import { StateFileReader } from './state-file-reader.ts';
+import { TreePage } from './tree-page.ts';
 
 const PAGE_BYTES = 4096;
 const folder = mkdtempSync(join(tmpdir(), 'quorate-reader-'));
@@ -89,4 +90,30 @@ it('returns as many entries as were stored, or rejects the file, after any chang
     }),
     { numRuns: 1000 },
   );
+});
+
+const keysAround = (bytes: Buffer, bounds: Bounds): string[] =>
+  reading(bytes, (reader) => Array.from(reader.around(bounds), ({ key }) => String(key)));
+
+it('reads a range with the nearest entry on each side', () => {
+  const keys = stored.map(({ key }) => String(Buffer.from(key)));
+  const bound = fc.oneof(fc.nat(420).map(String), fc.nat(420).map(keyOf).map(String));
+  fc.assert(
+    fc.property(bound, bound, (one, other) => {
+      const [start = '', end = ''] = [one, other].sort();
+      const [first = 0, after = 0] = [start, end].map((text) => keys.filter((key) => key < text).length);
+      const expected = keys.slice(Math.max(0, first - 1), after + 1);
+      expect(keysAround(intact, [Buffer.from(start), Buffer.from(end)])).toEqual(expected);
+    }),
+    { numRuns: 200 },
+  );
+});
+
+it('rejects a branch whose damaged key would hide the start of a range', () => {
+  const bytes = Buffer.from(intact);
+  const { root = 0 } = latestTrees(bytes, bytes.subarray(PAGE_BYTES));
+  const separator = new TreePage(bytes.subarray(root * PAGE_BYTES)).key(1);
+  const hidden = stored.findLast(({ key }) => Buffer.compare(key, separator) < 0)?.key ?? [];
+  separator[0] = 0;
+  expect(() => keysAround(bytes, [Buffer.from(hidden), EVERYTHING[1]])).toThrow('out of order');
 });

@@ -7,17 +7,20 @@
 import { closeSync, fstatSync, openSync } from 'node:fs';
 import { DecodeError } from '../../../core/bytes.ts';
 import type { StateEntry } from '../../devices.ts';
-import { isBefore } from '../state-format.ts';
+import { type Bounds, EVERYTHING, isBefore } from '../state-format.ts';
 import type { Trees } from './meta-pages.ts';
 import { cutShort, loadPageSync, loadTreesSync, loadValueSync } from './page-loader.ts';
 import type { LeafNode, TreePage } from './tree-page.ts';
 import { leafOf, TreeWalk } from './tree-walk.ts';
 
-/** A key of a branch has no value. It is after all keys to its left, and not after any to its right. */
-interface TreeKey {
+/** An entry whose value is read only on demand, since it may be large. */
+export interface UnreadEntry {
   readonly key: Uint8Array;
-  readonly value?: Uint8Array;
+  readonly read: () => Uint8Array;
 }
+
+/** A key of a branch has no value. It is after all keys to its left, and not after any to its right. */
+type TreeKey = UnreadEntry | { readonly key: Uint8Array; readonly read?: undefined };
 
 /** Errors of all methods: DecodeError, if the file is damaged or cut short; those of the operating system. */
 export class StateFileReader {
@@ -40,7 +43,7 @@ export class StateFileReader {
     if (this.fileBytes % this.trees.pageBytes !== 0) throw cutShort(descriptor);
     // The size proves little, because LMDB does not write last pages that are free. But the list of free pages is
     // written last, so it shows most cuts at once.
-    for (const _ of this.keysBelow(this.trees.freeRoot));
+    for (const { read } of this.keysIn(new TreeWalk(this.trees.freeRoot))) read?.();
   }
 
   get(key: Uint8Array): Uint8Array | undefined {
@@ -57,33 +60,70 @@ export class StateFileReader {
   /** All entries in key order. It ends without an error only if they are as many as the file has recorded. */
   *entries(): Generator<StateEntry, void> {
     let count = 0;
-    let previous: TreeKey | undefined;
-    try {
-      for (const next of this.keysBelow(this.trees.root)) {
-        if (previous !== undefined && !isInOrder(previous, next)) throw new DecodeError('its keys are out of order');
-        previous = next;
-        if (next.value === undefined) continue;
-        count++;
-        yield { key: next.key, value: next.value };
-      }
-    } catch (error) {
-      throw explained(error);
+    for (const { key, read } of inOrder(this.keysIn(new TreeWalk(this.trees.root)))) {
+      count++;
+      yield { key, value: read() };
     }
     if (count !== this.trees.entries) throw new DecodeError(`it has ${count} records, expected ${this.trees.entries}`);
+  }
+
+  /**
+   * The entries of a range, and the nearest one on each side of it. The caller must check these too: damage may have
+   * moved their keys out of the range. The order of all keys around the range is checked, so that none can hide.
+   */
+  *around([start, end]: Bounds): Generator<UnreadEntry, void> {
+    let before: UnreadEntry | undefined;
+    for (const entry of inOrder(this.keysFrom(start))) {
+      if (isBefore(entry.key, start)) {
+        before = entry;
+        continue;
+      }
+      if (before !== undefined) yield before;
+      before = undefined;
+      yield entry;
+      if (!isBefore(entry.key, end)) return;
+    }
+    if (before !== undefined) yield before;
   }
 
   close(): void {
     closeSync(this.descriptor);
   }
 
-  private *keysBelow(root: number | undefined): Generator<TreeKey, void> {
-    const walk = new TreeWalk(root);
+  /** Begins with the last key of the previous leaf, since a damaged key of a branch may have misled the search. */
+  private *keysFrom(start: Buffer): Generator<TreeKey, void> {
+    const { root } = this.trees;
+    const backwards = new TreeWalk(root, [EVERYTHING[0], start], true);
+    let leaves = 0;
+    for (const number of backwards.pages()) {
+      const page = this.page(number);
+      backwards.enter(page);
+      if (!page.isLeaf || ++leaves < 2) continue;
+      const last = this.entryAt(page, page.count - 1);
+      if (!isBefore(last.key, start)) throw outOfOrder();
+      yield last;
+      break;
+    }
+    yield* this.keysIn(new TreeWalk(root, [start, EVERYTHING[1]]));
+  }
+
+  /** All keys of the pages that the walk visits. */
+  private *keysIn(walk: TreeWalk): Generator<TreeKey, void> {
+    let isFirstPath = true;
     for (const number of walk.pages()) {
       const key = walk.branchKey;
-      if (key !== undefined) yield { key };
+      if (key !== undefined && !isFirstPath) yield { key };
       const page = this.page(number);
-      for (const node of walk.enter(page)) yield { key: node.key, value: this.valueAt(page, node) };
+      if (!page.hasAllNodes) throw new DecodeError('a page lacks some of its records');
+      walk.enter(page);
+      isFirstPath &&= !page.isLeaf;
+      for (let index = 0; page.isLeaf && index < page.count; index++) yield this.entryAt(page, index);
     }
+  }
+
+  private entryAt(leaf: TreePage, index: number): UnreadEntry {
+    const node = leaf.node(index);
+    return { key: node.key, read: () => this.valueAt(leaf, node) };
   }
 
   private page(number: number): TreePage {
@@ -96,8 +136,24 @@ export class StateFileReader {
   }
 }
 
+/** Passes on the entries, and drops the keys of branches. */
+function* inOrder(keys: Iterable<TreeKey>): Generator<UnreadEntry, void> {
+  let previous: TreeKey | undefined;
+  try {
+    for (const next of keys) {
+      if (previous !== undefined && !isInOrder(previous, next)) throw outOfOrder();
+      previous = next;
+      if (next.read !== undefined) yield next;
+    }
+  } catch (error) {
+    throw explained(error);
+  }
+}
+
+const outOfOrder = (): DecodeError => new DecodeError('its keys are out of order');
+
 function isInOrder(previous: TreeKey, next: TreeKey): boolean {
-  return previous.value === undefined ? !isBefore(next.key, previous.key) : isBefore(previous.key, next.key);
+  return previous.read === undefined ? !isBefore(next.key, previous.key) : isBefore(previous.key, next.key);
 }
 
 /** A damaged offset leads beyond the buffer of its page. */

@@ -14,7 +14,7 @@ export interface LeafNode {
  * A branch or a leaf. The layout is LMDB's own, so `package.json` names an exact version of `lmdb`.
  *
  * ```
- * page   = [18 bytes][u16 kind: 1 branch, 2 leaf][u16 bytes of the offsets][u16][u16 offset of each node]...
+ * page   = [18 bytes][u16 kind: 1 branch, 2 leaf][u16 bytes of the offsets][u16 lowest offset][u16 offset of each node]...
  * branch = [u48 child][u16 key bytes][key]
  * leaf   = [u32 value bytes][u16 flags: 1 large][u16 key bytes][key][the value, or the u64 page of a large one]
  * ```
@@ -29,6 +29,13 @@ export class TreePage {
     if (kind !== 1 && kind !== 2) throw new DecodeError('a page is not part of the tree');
     this.isLeaf = kind === 2;
     this.count = bytes.readUInt16LE(20) >> 1;
+  }
+
+  /** False if the page has lost its latest node, by damage to their number. The nodes begin where the free space ends. */
+  get hasAllNodes(): boolean {
+    const nodesAt = PAGE_HEADER_BYTES + this.bytes.readUInt16LE(22);
+    for (let index = this.count - 1; index >= 0; index--) if (this.offsetOf(index) === nodesAt) return true;
+    return false;
   }
 
   key(index: number): Uint8Array {

@@ -1,0 +1,170 @@
+import sortedBtree from 'sorted-btree';
+import { type Container, encodeContainer } from '../../core/causality/container.ts';
+import { type DotSet, EMPTY_DOTS, union } from '../../core/causality/dot-set.ts';
+import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
+import type { ClusterState } from '../../core/cluster/cluster-state.ts';
+import { compareKeys, keyOf, type ObjectKey, type Partition, partition as partitionAt } from '../../core/ids.ts';
+import { type KeyRange, keyAfter } from '../../core/key-range.ts';
+import { isPaged } from '../../core/pages/head.ts';
+import { pageKeyOf } from '../../core/pages/page-keys.ts';
+import { visible } from '../../core/reduction/reduction.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
+import type { SiblingView } from '../../replication/coordinator/api.ts';
+import { viewsOf } from '../../replication/coordinator/visible-siblings.ts';
+import { decodeHint, hintKey, parseHintKey } from '../../replication/replica/hints/hint-format.ts';
+import type { UnreadEntry } from '../../storage/state/pages/state-file-reader.ts';
+import {
+  ALL_CLOCKS,
+  keyPartition,
+  metaKeyText,
+  metaStateKey,
+  objectKeyText,
+  objectStateKey,
+  readClock,
+} from '../../storage/state/state-format.ts';
+import { pageIn } from '../collections/pages/page-store.ts';
+import type { ShownPages } from '../collections/pages/whole-value.ts';
+import { type BackupReader, readable } from './backup-reader.ts';
+import { Contribution, type Copy, mergeCopies } from './merged-copies.ts';
+import { type FoundBackup, latestOf } from './restored-cluster.ts';
+
+export interface BackedUpKey {
+  readonly key: ObjectKey;
+  /** At least one. */
+  readonly siblings: readonly SiblingView[];
+  /** Set if the only sibling is the head of a paged value. */
+  readonly pages: ShownPages | undefined;
+}
+
+/** One backup's replica of a partition. */
+interface Replica {
+  readonly source: BackupReader;
+  readonly contribution: Contribution;
+  readonly partition: Partition;
+  readonly causalClock: DotSet;
+}
+
+/** Reads the objects of a replica, or a backup's hints for one member, in key order. */
+interface Cursor {
+  readonly source: BackupReader;
+  /** Undefined for hints. */
+  readonly replica: Replica | undefined;
+  readonly entries: Iterator<UnreadEntry, undefined>;
+}
+
+interface Position {
+  readonly cursor: Cursor;
+  readonly entry: UnreadEntry;
+}
+
+/**
+ * The keys of a cluster's backups, as clients would have read them when the last backup ended. Copies are merged as by
+ * a restore, and with the hints, which a restored cluster would deliver.
+ *
+ * Only the pages of the files that hold the wanted range are read. In memory are a few of these pages for each replica,
+ * and the values of one key. Errors of all methods: FatalError, if a backup is damaged.
+ */
+export class BackedUpKeys {
+  /** The latest of the backups. */
+  readonly state: ClusterState;
+  private readonly takenMs: number;
+  /** For each partition. */
+  private readonly replicas: readonly Replica[][];
+  private readonly backups: readonly (Pick<Replica, 'source' | 'contribution'> & FoundBackup)[];
+
+  /** Errors: FatalError (2), if the backups are not of one cluster. */
+  constructor(backups: readonly (FoundBackup & { readonly source: BackupReader })[]) {
+    const { state } = latestOf(backups).metadata;
+    this.state = state;
+    this.takenMs = Math.max(...backups.map(({ metadata }) => metadata.takenMs));
+    this.backups = backups.map((one) => ({ ...one, contribution: new Contribution(state, one.metadata.copiedIn) }));
+    this.replicas = state.ownership.map(() => []);
+    for (const { source, contribution } of this.backups) {
+      for (const { key, read } of source.range(ALL_CLOCKS)) {
+        const [partition, causalClock] = [keyPartition(key), readable(source.name, () => readClock(read()))];
+        this.replicas[partition]?.push({ source, contribution, partition, causalClock });
+      }
+    }
+  }
+
+  /** The keys of a range within one bucket, in byte order: a k-way merge of all replicas and hints. */
+  *keysIn(range: KeyRange): Generator<BackedUpKey, void> {
+    const next = new sortedBtree.default<ObjectKey, Position[]>(undefined, compareKeys);
+    const advance = (cursor: Cursor): void => {
+      const entry = cursor.entries.next().value;
+      if (entry === undefined) return;
+      const key = cursor.replica === undefined ? parseHintKey(metaKeyText(entry.key)).key : objectKeyText(entry.key);
+      const others = next.get(key);
+      if (others === undefined) next.set(key, [{ cursor, entry }]);
+      else others.push({ cursor, entry });
+    };
+    const replicas = this.replicas.map((all) => withCopiesOf(range.from, all));
+    const clocks = replicas.map((all) => all.map(({ causalClock }) => causalClock).reduce(union, EMPTY_DOTS));
+    for (const replica of replicas.flat()) advance(objectsOf(replica, range));
+    for (const cursor of this.hintsIn(range)) advance(cursor);
+    for (let key = next.minKey(); key !== undefined; key = next.minKey()) {
+      const positions = next.get(key) ?? [];
+      next.delete(key);
+      const { partition, copies } = copiesAt(positions, replicas);
+      const found = this.shown(partition, key, mergeCopies(this.state, key, copies, clocks[partition] ?? EMPTY_DOTS));
+      if (found !== undefined) yield found;
+      for (const { cursor } of positions) advance(cursor);
+    }
+  }
+
+  private *hintsIn({ from, to }: KeyRange): Generator<Cursor, void> {
+    for (const { source, contribution, metadata } of this.backups) {
+      for (const { number } of contribution.keepsHintsOf(from) ? metadata.state.members : []) {
+        const entries = source.range([metaStateKey(hintKey(number, from)), metaStateKey(hintKey(number, to))]);
+        yield { source, replica: undefined, entries };
+      }
+    }
+  }
+
+  private shown(partition: Partition, key: ObjectKey, merged: Container): BackedUpKey | undefined {
+    const siblings = viewsOf(visible(merged.siblings, lwwUntil(this.state, key), this.takenMs));
+    const [first] = siblings;
+    return first && { key, siblings, pages: first.fencingToken !== undefined && isPaged(first) ? this.pagesOf(partition, key) : undefined };
+  }
+
+  /** Errors of `read`: FatalError, also if no backup has the page. */
+  private pagesOf(partition: Partition, owner: ObjectKey): ShownPages {
+    const read = (name: string): Uint8Array => {
+      const key = pageKeyOf(owner, name);
+      const copies = withCopiesOf(key, this.replicas[partition] ?? []).map((replica) => {
+        const [entry] = objectsOf(replica, { from: key, to: keyAfter(key) }).entries;
+        return { value: entry?.read(), causalClock: replica.causalClock };
+      });
+      const page = pageIn(mergeCopies(this.state, key, copies, EMPTY_DOTS));
+      if (page !== undefined) return page.bytes;
+      throw new FatalError(`no backup has all of the collection ${JSON.stringify(keyOf(owner))}`, 9);
+    };
+    return { read, hold: () => () => {}, runPaced: async (computations) => computations.map((compute) => compute()) };
+  }
+}
+
+const withCopiesOf = (key: ObjectKey, replicas: readonly Replica[]): readonly Replica[] =>
+  replicas.filter(({ contribution, partition, causalClock }) => contribution.hasCopyOf(partition, causalClock, key));
+
+function objectsOf(replica: Replica, { from, to }: KeyRange) {
+  const { source, partition } = replica;
+  return { source, replica, entries: source.range([objectStateKey(partition, from), objectStateKey(partition, to)]) };
+}
+
+/** Every replica of the key's partition has a copy: one without the key says by its clock what was deleted. */
+function copiesAt(positions: readonly Position[], replicas: readonly (readonly Replica[])[]) {
+  let partition = partitionAt(0);
+  const copies: Copy[] = [];
+  for (const { cursor, entry } of positions) {
+    if (cursor.replica === undefined) {
+      const hint = readable(cursor.source.name, () => decodeHint(entry.read()));
+      partition = hint.partition;
+      copies.push({ value: Uint8Array.from(encodeContainer(hint.writes.container)), causalClock: EMPTY_DOTS });
+    } else partition = cursor.replica.partition;
+  }
+  for (const replica of replicas[partition] ?? []) {
+    const value = positions.find(({ cursor }) => cursor.replica === replica)?.entry.read();
+    copies.push({ value, causalClock: replica.causalClock });
+  }
+  return { partition, copies };
+}
