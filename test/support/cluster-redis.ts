@@ -31,7 +31,7 @@ export function redisDepsOf(cluster: InProcessCluster, id: string): RedisServer[
 /** A Redis connection without a socket to a running node. Replies are RESP2. */
 export function connectRedis(cluster: InProcessCluster, id: string): RedisConnection {
   const deps = redisDepsOf(cluster, id);
-  const queue = new KeyQueue({ ...deps, written: () => {}, hasCapacity: () => true });
+  const queue = new KeyQueue({ ...deps, written: () => {}, hasCapacity: () => true, isClientClosed: () => false });
   const origin = {
     deadline: () => JUST_SENT,
     reserve: () => true,

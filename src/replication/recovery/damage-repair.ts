@@ -56,7 +56,7 @@ export class DamageRepair {
     const endMs = clock.monotonicMs() + TIME_SLICE_MS;
     this.silent = new Set();
     for (const damaged of this.dueKeys()) {
-      if (this.deps.isStopped() || this.deps.store.hasBacklog || clock.monotonicMs() >= endMs) break;
+      if (this.deps.isStopped() || this.deps.store.isBehind || clock.monotonicMs() >= endMs) break;
       damaged.triedMs = clock.monotonicMs();
       await this.restore(damaged);
     }

@@ -45,9 +45,14 @@ export class BodyBudget {
     this.take(holder, bytes + addedBytes);
   }
 
-  /** Whether the bytes fit into this share of the budget, once stalled clients are evicted. */
+  /** Whether the bytes fit into this share of the budget. */
+  fits(bytes: number, share: number): boolean {
+    return this.bodyBytes === 0 || this.bodyBytes + bytes <= this.limitOf(share);
+  }
+
+  /** The same, once stalled clients are evicted. */
   makeRoom(bytes: number, share: number): boolean {
-    while (this.bodyBytes > 0 && this.bodyBytes + bytes > this.limitOf(share)) if (!this.evictSlowest()) return false;
+    while (!this.fits(bytes, share)) if (!this.evictSlowest()) return false;
     return true;
   }
 

@@ -41,12 +41,7 @@ export class OperationWindow {
     const { size, deps } = this;
     if (this.steps >= 1 || size >= SIZE.max) return false;
     if (size >= SIZE.assured && deps.windowedOperations >= TOTAL_MAX) return false;
-    return size === 0 || this.hasMemory;
-  }
-
-  /** Whether the node has the memory for several operations at a time. */
-  get hasMemory(): boolean {
-    return this.deps.budget.makeRoom(0, WINDOWS_SHARE);
+    return size === 0 || deps.budget.makeRoom(0, WINDOWS_SHARE);
   }
 
   resize(size: number): void {

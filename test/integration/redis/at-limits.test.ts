@@ -31,6 +31,7 @@ async function start() {
     ...redisDepsOf(cluster, cluster.node('n1').api.ringOf('redis', 'k').preferenceList[3] ?? ''),
     written: () => {},
     hasCapacity: () => true,
+    isClientClosed: () => false,
   };
 
   /** Sends the commands on a connection of their own. Returns their replies, and of errors only the code. */

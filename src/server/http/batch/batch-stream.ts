@@ -146,8 +146,8 @@ class LineStream {
     ctx.failBody = awaitsBody ? this.failInput : undefined;
     if (awaitsBody) hold.awaitBody();
     else hold.stopAwaitingBody();
-    if (body.isReadAhead) hold.setAwaitsMemory(false);
-    else if (!mayBegin && body.isNearEnd) hold.setAwaitsMemory(true);
+    if (body.isReadAhead) hold.stopAwaitingMemory();
+    else if (!mayBegin && body.isNearEnd) hold.awaitMemory(body);
   }
 
   private readonly failInput = (error: StoreError): void => {

@@ -9,8 +9,10 @@ import type { RequestContext } from '../request/request-context.ts';
  * readers seem to pause for half of that, and many clients give up sending after a minute.
  */
 const UNREAD_FACTOR = 3;
-/** How long the end of a body may wait for memory, likewise: half of the time that nginx waits for a response. */
+/** Likewise, half of the time that nginx waits for a response once it has sent a body. */
 const UNBUFFERED_FACTOR = 3;
+/** What the buffers of the network usually hold of a body. A stream that applies as much in that time is fast enough. */
+const BUFFERED_BYTES = 6 * 1024 * 1024;
 
 /** Why a response has begun before its request's body had arrived. */
 const EARLY_CAUSES = {
@@ -70,20 +72,27 @@ export class ResponseHold {
     this.stallTimer = undefined;
   }
 
-  /** Says whether the client may have sent everything, although the node cannot read it yet. */
-  setAwaitsMemory(awaitsMemory: boolean): void {
+  /** Call it while the client may have sent all that is left of `body`, and the node has no memory to read it ahead. */
+  awaitMemory(body: { readonly leftBytes: number }): void {
+    if (!this.isActive || this.memoryTimer !== undefined) return;
     const { clock, limits } = this.http.options;
-    if (awaitsMemory && this.isActive) {
-      this.memoryTimer ??= clock.after(UNBUFFERED_FACTOR * limits.progressMs, () => this.release('unbuffered'));
-    } else {
-      this.memoryTimer?.cancel();
+    const { leftBytes } = body;
+    this.memoryTimer = clock.after(UNBUFFERED_FACTOR * limits.progressMs, () => {
       this.memoryTimer = undefined;
-    }
+      const isFastEnough = leftBytes - body.leftBytes >= Math.min(body.leftBytes, BUFFERED_BYTES);
+      if (isFastEnough) this.awaitMemory(body);
+      else this.release('unbuffered');
+    });
+  }
+
+  stopAwaitingMemory(): void {
+    this.memoryTimer?.cancel();
+    this.memoryTimer = undefined;
   }
 
   cancelTimers(): void {
     this.stopAwaitingBody();
-    this.setAwaitsMemory(false);
+    this.stopAwaitingMemory();
   }
 
   /** Call it when the client has yet to read what was written, and cancel the timer once it has. */

@@ -17,7 +17,7 @@ export class StreamBody {
   /** Whether all that is left of the body may arrive now. */
   isReadAhead = false;
   /** What has not been taken, including what has yet to arrive. Infinite for a chunked body. */
-  private leftBytes: number;
+  leftBytes: number;
 
   constructor(
     private readonly http: HttpContext,
@@ -54,7 +54,7 @@ export class StreamBody {
   readAhead(): void {
     const { incoming } = this.ctx;
     if (this.isReadAhead || incoming.complete || !this.isNearEnd) return;
-    this.isReadAhead = this.http.budget.makeRoom(this.leftBytes, READ_AHEAD_SHARE);
+    this.isReadAhead = this.http.budget.fits(this.leftBytes, READ_AHEAD_SHARE);
     // A stream that is asked for more than it has returns nothing, and raises the limit of its buffer to that size.
     if (this.isReadAhead) incoming.read(this.leftBytes + 1);
   }

@@ -134,6 +134,7 @@ export class Connection implements Evictable {
       longReplies,
       written,
       hasCapacity: (command) => this.hasCapacity(command),
+      isClientClosed: () => this.isDisconnected,
     });
     const origin = {
       deadline: () => this.deadline,
@@ -385,9 +386,7 @@ export class Connection implements Evictable {
   private hasCapacity(command: 'any' | 'oldest'): boolean {
     const { socket, pending } = this;
     const heldBack = command === 'oldest' && pending[0]?.text === undefined ? 0 : this.replyBytes;
-    if (socket.destroyed) return true;
-    if (command === 'any' && !this.window.hasMemory) return false;
-    return heldBack + socket.writableLength < UNSENT_BYTES_MAX;
+    return socket.destroyed || heldBack + socket.writableLength < UNSENT_BYTES_MAX;
   }
 
   private count(): void {
@@ -426,9 +425,10 @@ export class Connection implements Evictable {
   /** A paused socket would not show that a blocked client has gone, and the item that it gets would be lost. */
   private limitReadAhead(): void {
     const { aheadBytes, socket } = this;
-    const isAhead =
-      aheadBytes > UNPARSED_BYTES_MAX || (aheadBytes > 0 && !this.deps.service.budget.makeRoom(0, READ_AHEAD_SHARE));
-    if (isAhead && this.waiter !== undefined) return this.disconnect('it sends too much behind a blocking command');
+    const isBlocked = this.waiter !== undefined;
+    const lacksMemory = aheadBytes > 0 && !isBlocked && !this.deps.service.budget.fits(0, READ_AHEAD_SHARE);
+    const isAhead = aheadBytes > UNPARSED_BYTES_MAX || lacksMemory;
+    if (isAhead && isBlocked) return this.disconnect('it sends too much behind a blocking command');
     if (isAhead === this.isPaused || this.isEnding) return;
     this.isPaused = isAhead;
     if (isAhead) socket.pause();
@@ -481,7 +481,10 @@ export class Connection implements Evictable {
     if (this.turn === 'admitted') this.turn = 'needed';
   }
 
-  /** A pipeline can be rejected only here, before its first command. Its commands then take their own seats. */
+  /**
+   * A pipeline can be rejected only here, while none of its commands has begun: those that are parsed get the error, and
+   * the rest asks again. Once it is admitted, its commands take their own seats.
+   */
   private askForTurn(): void {
     const { service } = this.deps;
     const { requestTimeoutMs } = service.options.limits;

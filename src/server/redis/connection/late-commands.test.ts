@@ -1,11 +1,13 @@
 /** Rule no-late-writes for the commands of a pipeline, which wait for those before them. */
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { ManualClock } from '../../../../test/support/manual-clock.ts';
-import { startRedis, TestClient } from '../../../../test/support/redis-server.ts';
+import { encoded, startRedis, TestClient } from '../../../../test/support/redis-server.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import { PauseDetector } from '../../../replication/membership/failure-detection/heartbeats.ts';
 import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
+import { AdmissionControl } from '../../serving/admission/admission-control.ts';
 import { CommandGate } from './command-gate.ts';
+import { Connection } from './connection.ts';
 
 const TIMEOUT_MS = 2000;
 const MINUTE_MS = 60_000;
@@ -104,4 +106,19 @@ it('a write has its whole timeout after any wait behind commands that succeeded'
   });
   await client.ask('GET slow', 'SET a v');
   expect(writes()).toEqual([['a', TIMEOUT_MS]]);
+});
+
+it('a write is not begun if its client has left during a long wait for admission', async () => {
+  const schedule = vi.spyOn(AdmissionControl.prototype, 'schedule').mockImplementation(() => {});
+  onTestFinished(() => schedule.mockRestore());
+  client.socket.write(encoded('SET a v'));
+  await vi.waitFor(() => expect(schedule).toHaveBeenCalled());
+  const end = vi.spyOn(Connection.prototype, 'end');
+  onTestFinished(() => end.mockRestore());
+  client.socket.end();
+  await vi.waitFor(() => expect(end).toHaveBeenCalled());
+  clock.advance(TIMEOUT_MS + 1);
+  schedule.mock.calls[0]?.[1].start({ release() {}, end() {} });
+  await vi.waitFor(() => expect(client.isClosed).toBe(true));
+  expect(writes()).toEqual([]);
 });

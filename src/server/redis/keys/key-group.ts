@@ -57,6 +57,9 @@ export class KeyGroup implements Work {
   private permit: Permit | undefined;
   private isDone = false;
   private readonly addedMs: number;
+  /** When it began to wait for admission, and how long that took. */
+  private queuedMs = 0;
+  private admissionMs = 0;
   private startedMs = 0;
 
   constructor(
@@ -86,7 +89,8 @@ export class KeyGroup implements Work {
 
   /** Waits for admission. */
   wait(total: number): void {
-    const { admission } = this.queue.deps.service;
+    const { admission, options } = this.queue.deps.service;
+    this.queuedMs = options.clock.monotonicMs();
     const demand = itemsDemand(this.target.bucket, 1, total, this.bytes);
     // The rest of a long pipeline must not keep later batches out.
     admission.schedule(demand, this, demand.kind === 'batches' ? undefined : this.addedMs);
@@ -94,6 +98,7 @@ export class KeyGroup implements Work {
 
   start(permit: Permit): void {
     this.permit = permit;
+    this.admissionMs = this.queue.deps.service.options.clock.monotonicMs() - this.queuedMs;
     this.execute();
   }
 
@@ -123,8 +128,10 @@ export class KeyGroup implements Work {
     this.fail(failureOf(error, false));
   }
 
+  /** The wait for admission counts if the client may have given up meanwhile (rule no-late-writes). */
   private get timeoutMs(): number {
-    return this.queue.timeLeftMs(this.target.deadline);
+    const { queue } = this;
+    return queue.timeLeftMs(this.target.deadline) - (queue.deps.isClientClosed() ? this.admissionMs : 0);
   }
 
   private write(): void {

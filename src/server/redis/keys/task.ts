@@ -28,6 +28,8 @@ export interface GroupDeps {
   readonly buckets: Buckets;
   /** Limits the memory of the long replies that are being built, for all connections together. */
   readonly longReplies: Semaphore;
+  /** Whether the client has closed its side of the connection. It may still be waiting for replies. */
+  readonly isClientClosed: () => boolean;
   /** Is told after each write how many owners have acknowledged it, for `WAIT`. */
   readonly written: (owners: number) => void;
 }
