@@ -11,7 +11,8 @@ export interface UrlOptions {
   readonly json?: true;
 }
 
-export function remote(program: Command, name: string, description: string): Command {
+/** Adds a command that talks to a cluster, except if the option that `unless` names is given. */
+export function remote(program: Command, name: string, description: string, { unless = '' } = {}): Command {
   return program
     .command(name)
     .description(description)
@@ -22,6 +23,7 @@ export function remote(program: Command, name: string, description: string): Com
     .option('--node <id>', 'instead of --url: the id of a node in the cluster file or the cluster')
     .option('--config <file>', 'the cluster file, with nodes and secret; default: cluster.yaml here')
     .hook('preAction', async (command) => {
+      if (command.getOptionValue(unless) !== undefined) return;
       const options: AddressOptions = command.opts();
       const address = await clusterAddress(options);
       const isNodeNamed = options.url !== undefined || options.node !== undefined;

@@ -12,6 +12,7 @@ import {
   jsonOf,
   type NodeResponse,
   problemOf,
+  type ResponseFacts,
 } from './requests/response.ts';
 
 /** Facts about a response, from its headers. */
@@ -174,12 +175,12 @@ function siblingsResult(response: NodeResponse, path: string): SiblingsResult {
   return withoutContent({ kind: 'siblings', siblings, ...writeResult(response) }, path);
 }
 
-export function siblingsOf(siblings: unknown, response: NodeResponse, path: string): readonly Sibling[] {
+export function siblingsOf(siblings: unknown, response: ResponseFacts, path: string): readonly Sibling[] {
   if (!Array.isArray(siblings)) throw badResponse(response, 'siblings without a list');
   return siblings.map((sibling) => siblingOf(sibling, response, path));
 }
 
-export function siblingOf(sibling: unknown, response: NodeResponse, path: string): Sibling {
+export function siblingOf(sibling: unknown, response: ResponseFacts, path: string): Sibling {
   const fields = fieldsOf(sibling);
   const { dot, lastModified, expires, operation } = fields;
   if (typeof dot !== 'string') throw badResponse(response, 'a sibling without dot');
@@ -204,7 +205,7 @@ function tooLargeSibling(facts: Omit<Sibling, keyof Content>, fields: Fields, pa
   return Object.defineProperties(sibling, content) as typeof sibling & Content;
 }
 
-export function contentOf(fields: Fields, response: NodeResponse): Pick<Sibling, 'value' | 'contentType' | 'meta'> {
+export function contentOf(fields: Fields, response: ResponseFacts): Pick<Sibling, 'value' | 'contentType' | 'meta'> {
   const { contentType, meta } = fields;
   return {
     value: bytesOf(fields, response),
@@ -215,7 +216,7 @@ export function contentOf(fields: Fields, response: NodeResponse): Pick<Sibling,
   };
 }
 
-function bytesOf({ value, valueBase64 }: Fields, response: NodeResponse): Uint8Array {
+function bytesOf({ value, valueBase64 }: Fields, response: ResponseFacts): Uint8Array {
   if (value instanceof Uint8Array) return value;
   if (typeof value === 'string') return Buffer.from(value, 'utf8');
   if (typeof valueBase64 === 'string') return Buffer.from(valueBase64, 'base64');

@@ -1,5 +1,5 @@
 import { buffer } from 'node:stream/consumers';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import type { KeyPlacement, RingView } from '../../admin/api.ts';
 import type { PutOptions, ReadOptions, TouchOptions } from '../../client/call-options.ts';
 import { ClientError } from '../../client/client-error.ts';
@@ -94,9 +94,18 @@ export function addDataCommands(program: Command, exitWith: ExitWith): void {
     .option('--r <level>', 'owners of each partition that must respond; otherwise exit with 5', levelFrom(1))
     .option('--timeout <duration>', 'the deadline for every 1,000 keys', timeoutMs)
     .action(exitWith((bucket: string, options: ListCommandOptions) => list(bucket, options)));
-  remote(program, 'dump', 'export a bucket for `load`, one key per line; exit with 5 if keys may be missing')
+  remote(program, 'dump', 'export a bucket for `load`, one key per line; exit with 5 if keys may be missing', {
+    unless: 'from',
+  })
     .argument('<bucket>')
     .option('--prefix <prefix>', 'only keys with this prefix')
+    .addOption(
+      new Option('--from <folder>', 'read a backup of the whole cluster, which need not run').conflicts([
+        'url',
+        'node',
+        'config',
+      ]),
+    )
     .option('--csv', 'export a table for spreadsheets, with the fields of JSON objects as columns')
     .option('--output <file>', 'write to this file, which is created or replaced only once the dump is complete')
     .action(exitWith((bucket: string, options: DumpOptions) => dump(bucket, options)));

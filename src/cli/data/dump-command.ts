@@ -1,7 +1,8 @@
 import { tmpdir } from 'node:os';
 import { dirname } from 'node:path';
-import { BULK_TIMEOUT_MS } from '../../client/many-keys/bulk-retries.ts';
-import type { QuorateClient } from '../../client/quorate-client.ts';
+import { checkComplete } from '../../client/many-keys/listing.ts';
+import { fieldsOf } from '../../client/requests/response.ts';
+import { siblingsOf } from '../../client/results.ts';
 import { bufferOf } from '../../core/bytes.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import { writeAtomically } from '../../storage/atomic-file.ts';
@@ -10,15 +11,18 @@ import { rateText } from '../progress.ts';
 import type { UrlOptions } from '../remote-command.ts';
 import { forTerminal, LiveLines, print, say } from '../terminal.ts';
 import { bulkClientOf } from './bulk-client.ts';
+import { withBackupSource } from './dump-from-backup.ts';
 import { withPieces } from './dump-pieces.ts';
 import { LINE_END, propertiesAdder } from './dump-properties.ts';
-import { dumpTable } from './dump-table.ts';
-import { requireBucket } from './empty-dump.ts';
+import { clusterSource, type DumpSource } from './dump-source.ts';
+import { dumpTable, type ListedValues } from './dump-table.ts';
 import { exitCodeOf } from './list-command.ts';
 
 export interface DumpOptions extends Pick<UrlOptions, 'url'> {
   readonly prefix?: string;
   readonly csv?: true;
+  /** The folder of a backup to read. There is no `url` then. */
+  readonly from?: string;
   /** The file to create or replace. Default: stdout. */
   readonly output?: string;
 }
@@ -31,20 +35,26 @@ type Write = (content: string | Uint8Array) => Promise<boolean>;
  * file was not written.
  */
 export async function dump(bucket: string, options: DumpOptions): Promise<number> {
-  const { url, prefix, output, csv } = options;
-  const client = await bulkClientOf(url);
+  const { url, prefix, from } = options;
+  const dumpFrom = (source: DumpSource): Promise<number> => dumpSource(source, bucket, options);
+  if (from !== undefined) return withBackupSource(from, bucket, prefix, dumpFrom);
+  return dumpFrom(clusterSource(await bulkClientOf(url), bucket, prefix));
+}
+
+async function dumpSource(source: DumpSource, bucket: string, options: DumpOptions): Promise<number> {
+  const { prefix, output, csv } = options;
   // The system's temporary folder is often small, or in memory.
   const folder = output === undefined ? tmpdir() : dirname(output);
   const onEmpty = async (): Promise<void> => {
-    await requireBucket(client, bucket, prefix);
+    await source.requireBucket();
     say(
       `warning: the dump is empty: ${bucket} has no keys${prefix ? ` that begin with ${JSON.stringify(prefix)}` : ''}`,
     );
   };
   const dumpTo = (write: Write): Promise<number> =>
     csv
-      ? dumpTable(client.entries(bucket, { prefix, r: 'quorum' }), folder, write, onEmpty)
-      : dumpLines(client, bucket, options, write, onEmpty);
+      ? dumpTable(entriesOf(source, bucket), folder, write, onEmpty)
+      : dumpLines(source, bucket, options, write, onEmpty);
   if (output === undefined) return dumpTo(print);
   return writeAtomically(output, 0o600, async (append) => {
     const code = await dumpTo((content) => append(content).then(() => true));
@@ -59,9 +69,9 @@ export async function dump(bucket: string, options: DumpOptions): Promise<number
  * ends within a line, which `load` and every JSON parser report.
  */
 async function dumpLines(
-  client: QuorateClient,
+  source: DumpSource,
   bucket: string,
-  { prefix, output }: DumpOptions,
+  { output }: DumpOptions,
   write: Write,
   onEmpty: () => Promise<void>,
 ): Promise<number> {
@@ -78,11 +88,10 @@ async function dumpLines(
     return write(all.subarray(0, -LINE_END.length));
   };
   try {
-    const properties = await client.bucket(bucket).ownProperties({ prefix });
+    const properties = await source.properties();
     const withProperties = propertiesAdder(properties);
-    const pages = client.lines(bucket, { prefix, r: 'quorum', values: true, timeoutMs: BULK_TIMEOUT_MS });
-    for await (const { lines, count, complete } of pages) {
-      for await (const some of withPieces(client, bucket, withoutEtags(lines)))
+    for await (const { lines, count, complete } of source.pages()) {
+      for await (const some of withPieces(source, lines))
         if (!(await writePage(withProperties(some)))) return exitCodeOf(isComplete);
       keys += count;
       isComplete &&= complete;
@@ -99,11 +108,15 @@ async function dumpLines(
   return exitCodeOf(isComplete);
 }
 
-/** An ETag has no meaning in another bucket. */
-function withoutEtags(lines: Uint8Array): Uint8Array {
-  if (!bufferOf(lines).includes('"context":"","etag":')) return lines;
-  const head = /^(\{"key":"(?:[^"\\]|\\.)*","context":""),"etag":"[^,]*"/gm;
-  return Buffer.from(bufferOf(lines).toString('latin1').replace(head, '$1'), 'latin1');
+/** Errors: ClientError `incomplete`. */
+async function* entriesOf(source: DumpSource, bucket: string): AsyncGenerator<ListedValues, void> {
+  for await (const page of source.pages()) {
+    checkComplete(page);
+    for (const line of bufferOf(page.lines).toString().split('\n').slice(0, -1)) {
+      const { key, siblings } = fieldsOf(JSON.parse(line));
+      yield { key: String(key), siblings: siblingsOf(siblings, { status: 200, isWrite: false }, `${bucket}/${key}`) };
+    }
+  }
 }
 
 /** Escapes each line by itself, because {@link forTerminal} would escape the line breaks. */

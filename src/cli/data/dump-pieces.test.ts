@@ -5,6 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
 import { QuorateClient } from '../../client/quorate-client.ts';
 import { withPieces } from './dump-pieces.ts';
+import { clusterSource } from './dump-source.ts';
 
 const linesOf = (documents: readonly object[]): string => documents.map((one) => `${JSON.stringify(one)}\n`).join('');
 const OTHER = { key: 'a', siblings: [{ type: 'map', operation: { x: 1, tooLarge: { y: 1 } } }] };
@@ -31,7 +32,8 @@ async function dumped(...streams: (readonly object[])[]): Promise<string> {
   await once(server, 'listening');
   const client = new QuorateClient([`127.0.0.1:${(server.address() as AddressInfo).port}`]);
   const chunks: Uint8Array[] = [];
-  for await (const chunk of withPieces(client, 'bucket', Buffer.from(LISTED))) chunks.push(chunk);
+  for await (const chunk of withPieces(clusterSource(client, 'bucket', undefined), Buffer.from(LISTED)))
+    chunks.push(chunk);
   return Buffer.concat(chunks).toString();
 }
 

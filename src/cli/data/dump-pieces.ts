@@ -4,10 +4,10 @@ import { ClientError } from '../../client/client-error.ts';
 import type { ReadPiece } from '../../client/collection.ts';
 import { TRANSIENT } from '../../client/many-keys/bulk-retries.ts';
 import { NEWLINE } from '../../client/many-keys/listing.ts';
-import type { QuorateClient } from '../../client/quorate-client.ts';
 import { fieldsOf } from '../../client/requests/response.ts';
 import { bufferOf } from '../../core/bytes.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
+import type { DumpSource } from './dump-source.ts';
 
 /** Finds candidate lines without parsing them. Values have escaped quotes, but the operation of a map may match too. */
 const MARK = ',"tooLarge":{';
@@ -15,11 +15,7 @@ const ATTEMPTS = 5;
 const PAUSE_MS = 500;
 
 /** Passes on the lines of a listing, with the pieces in place of each collection that they only describe. */
-export async function* withPieces(
-  client: QuorateClient,
-  bucket: string,
-  listed: Uint8Array,
-): AsyncGenerator<Uint8Array, void> {
+export async function* withPieces(source: DumpSource, listed: Uint8Array): AsyncGenerator<Uint8Array, void> {
   const lines = bufferOf(listed);
   let done = 0;
   for (let at = lines.indexOf(MARK); at >= 0; ) {
@@ -27,7 +23,7 @@ export async function* withPieces(
     const { key, siblings } = fieldsOf(JSON.parse(lines.toString('utf8', start, end)));
     if (Array.isArray(siblings) && fieldsOf(siblings[0]).tooLarge !== undefined) {
       yield lines.subarray(done, start);
-      yield* linesOfCollection(client, bucket, String(key));
+      yield* linesOfCollection(source, String(key));
       done = end;
     }
     at = lines.indexOf(MARK, end);
@@ -36,7 +32,7 @@ export async function* withPieces(
 }
 
 /** After a failure it starts over with piece 1, which makes `load` start over too. Errors: ClientError, FatalError. */
-async function* linesOfCollection(client: QuorateClient, bucket: string, key: string): AsyncGenerator<Buffer, void> {
+async function* linesOfCollection(source: DumpSource, key: string): AsyncGenerator<Buffer, void> {
   const lineOf = ({ contentType, members, expires = 'never' }: ReadPiece, piece: number, last?: true): Buffer =>
     Buffer.from(`${JSON.stringify({ key, piece, last, contentType, expires, json: members })}\n`);
   let hasBegun = false;
@@ -44,7 +40,7 @@ async function* linesOfCollection(client: QuorateClient, bucket: string, key: st
     try {
       let held: ReadPiece | undefined;
       let count = 0;
-      for await (const piece of client.collection(bucket, key).pieces({ r: 'quorum' })) {
+      for await (const piece of source.pieces(key)) {
         if (held !== undefined) yield lineOf(held, ++count);
         hasBegun ||= count > 0;
         held = piece;

@@ -8,6 +8,8 @@ import { escapeFormula } from '../load/formula-escape.ts';
 import { forTerminal, say } from '../terminal.ts';
 import { Spool } from './spool.ts';
 
+export type ListedValues = Pick<ListedEntry, 'key' | 'siblings'>;
+
 type Field = readonly [name: string, cell: string];
 type Row = readonly [key: string, fields: readonly Field[]];
 
@@ -26,7 +28,7 @@ const NAMED_MAX = 100;
  * table.
  */
 export async function dumpTable(
-  entries: AsyncIterable<ListedEntry>,
+  entries: AsyncIterable<ListedValues>,
   folder: string,
   write: (text: string) => Promise<boolean>,
   onEmpty: () => Promise<void>,

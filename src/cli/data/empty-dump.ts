@@ -15,10 +15,13 @@ export async function requireBucket(client: QuorateClient, bucket: string, prefi
   if (prefix !== '' && (await hasKeys(client, bucket))) return;
   const names = await bucketNames(client);
   if (names === undefined) throw new FatalError(`the bucket ${bucket} has no keys, and may not exist`, EXIT.notFound);
-  if (names.includes(bucket)) return;
+  if (!names.includes(bucket)) throw unknownBucket(bucket, names);
+}
+
+export function unknownBucket(bucket: string, names: readonly string[]): FatalError {
   const similar = similarNames(bucket, names, SIMILAR_MAX);
   const hint = similar.length === 0 ? '' : `. Did you mean ${similar.join(' or ')}?`;
-  throw new FatalError(`there is no bucket ${bucket}${hint}`, EXIT.notFound);
+  return new FatalError(`there is no bucket ${bucket}${hint}`, EXIT.notFound);
 }
 
 /** Also true if the token may read only a prefix: it names the bucket, so that name is not mistyped. */

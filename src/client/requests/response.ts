@@ -88,7 +88,10 @@ function failureOf(failure: unknown): { node: string; code?: string; reason: str
 }
 
 /** For a response that is not from Quorate. If its sender had the body of a write, it may have forwarded it. */
-export function badResponse({ status, isWrite, isUnsent }: NodeResponse, detail: string): ClientError {
+/** What the error about a malformed response needs of it. */
+export type ResponseFacts = Pick<NodeResponse, 'status' | 'isWrite' | 'isUnsent'>;
+
+export function badResponse({ status, isWrite, isUnsent }: ResponseFacts, detail: string): ClientError {
   const outcome = isWrite ? ({ outcome: isUnsent ? 'not_applied' : 'unknown' } as const) : {};
   return new ClientError({ code: 'bad-answer', title: 'Not a response from Quorate', detail, status, ...outcome });
 }

@@ -124,7 +124,13 @@ export class BackedUpKeys {
   private shown(partition: Partition, key: ObjectKey, merged: Container): BackedUpKey | undefined {
     const siblings = viewsOf(visible(merged.siblings, lwwUntil(this.state, key), this.takenMs));
     const [first] = siblings;
-    return first && { key, siblings, pages: first.fencingToken !== undefined && isPaged(first) ? this.pagesOf(partition, key) : undefined };
+    return (
+      first && {
+        key,
+        siblings,
+        pages: first.fencingToken !== undefined && isPaged(first) ? this.pagesOf(partition, key) : undefined,
+      }
+    );
   }
 
   /** Errors of `read`: FatalError, also if no backup has the page. */

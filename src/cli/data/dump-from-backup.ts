@@ -1,0 +1,113 @@
+import { setImmediate } from 'node:timers/promises';
+import type { ReadPiece } from '../../client/collection.ts';
+import { bufferOf } from '../../core/bytes.ts';
+import { deletionOf } from '../../core/cluster/bucket-deletion.ts';
+import { keyOf, objectKey } from '../../core/ids.ts';
+import { keyAfter, keyRange } from '../../core/key-range.ts';
+import { stringifyExact } from '../../core/text/exact-json.ts';
+import { type BackedUpKey, BackedUpKeys } from '../../features/backups/backed-up-keys.ts';
+import { shownValue } from '../../features/collections/pages/whole-value.ts';
+import { plainValue } from '../../features/collections/types/json-form.ts';
+import { keyExpiryOf, pieceAt } from '../../features/collections/types/pieces.ts';
+import { valueIn } from '../../features/collections/types/stored-value.ts';
+import { sizeOf } from '../../features/collections/types/value.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
+import { isoDate } from '../../platform/encoding/date-text.ts';
+import { loadHashes } from '../../platform/system/hash.ts';
+import { siblingJson } from '../../replication/coordinator/sibling-json.ts';
+import { missingPartitions } from '../backup/missing-partitions.ts';
+import { type OpenBackup, openBackups } from '../backup/open-backups.ts';
+import { EXIT } from '../exit-codes.ts';
+import { say } from '../terminal.ts';
+import type { DumpSource } from './dump-source.ts';
+import { unknownBucket } from './empty-dump.ts';
+
+const PAGE_CHARACTERS = 64 * 1024;
+
+/**
+ * Opens the backups of a cluster for the time of `work`. Errors: FatalError, if one is damaged; FatalError (9), if a
+ * partition is in none of them.
+ */
+export async function withBackupSource<T>(
+  folder: string,
+  bucket: string,
+  prefix: string | undefined,
+  work: (source: DumpSource) => Promise<T>,
+): Promise<T> {
+  const { checksum32 } = await loadHashes();
+  const backups: OpenBackup[] = [];
+  try {
+    for await (const backup of openBackups(folder, checksum32)) backups.push(backup);
+    const missing = missingPartitions(backups);
+    if (missing !== undefined)
+      throw new FatalError(`${missing}: expected --from with the backup of the whole cluster`, EXIT.incomplete);
+    for (const { identity, metadata } of backups)
+      for (const gap of metadata.gaps) say(`the backup of ${identity.node}: ${gap}`);
+    return await work(new BackupSource(new BackedUpKeys(backups), bucket, prefix));
+  } finally {
+    for (const { close } of backups) close();
+  }
+}
+
+class BackupSource implements DumpSource {
+  /** Errors: FatalError (3). */
+  constructor(
+    private readonly keys: BackedUpKeys,
+    private readonly bucket: string,
+    private readonly prefix: string | undefined,
+  ) {
+    if (deletionOf(keys.state, bucket) !== undefined)
+      throw new FatalError(`the bucket ${bucket} was being deleted: expected an earlier backup`, EXIT.notFound);
+  }
+
+  async properties() {
+    return this.keys.state.buckets.get(this.bucket) ?? {};
+  }
+
+  async *pages() {
+    let [text, count] = ['', 0];
+    for (const found of this.keys.keysIn(keyRange(this.bucket, { prefix: this.prefix }))) {
+      text += lineOf(found.pages === undefined ? found : await withWholeValue(found, found.pages));
+      count++;
+      if (text.length < PAGE_CHARACTERS) continue;
+      yield { lines: Buffer.from(text), count, complete: true };
+      [text, count] = ['', 0];
+      // Yields to signals.
+      await setImmediate();
+    }
+    yield { lines: Buffer.from(text), count, complete: true };
+  }
+
+  async *pieces(name: string): AsyncGenerator<ReadPiece, void> {
+    const key = objectKey(this.bucket, name);
+    for (const { siblings, pages } of this.keys.keysIn({ from: key, to: keyAfter(key) })) {
+      const [head] = siblings;
+      const value = head && valueIn(head, pages);
+      if (value === undefined || value.type === 'string') return;
+      const expiresMs = keyExpiryOf(value, head?.expiresMs);
+      for (let position = 0; position < sizeOf(value); ) {
+        const piece = pieceAt(value, position);
+        position += sizeOf(piece);
+        const { contentType, value: json } = plainValue(piece);
+        const members: unknown = JSON.parse(bufferOf(json).toString());
+        yield { contentType, members, ...(expiresMs !== undefined && { expires: isoDate(expiresMs) }) };
+      }
+    }
+  }
+
+  async requireBucket(): Promise<void> {
+    const { keys, bucket } = this;
+    if (keys.state.buckets.has(bucket) || !keys.keysIn(keyRange(bucket, {})).next().done) return;
+    throw unknownBucket(bucket, [...keys.state.buckets.keys()]);
+  }
+}
+
+/** A backup does not know `limits.valueBytes`, so collections above its default always come in pieces. */
+async function withWholeValue(found: BackedUpKey, pages: BackedUpKey['pages'] & object): Promise<BackedUpKey> {
+  return { ...found, siblings: await Promise.all(found.siblings.map((head) => shownValue(head, pages, 0))) };
+}
+
+function lineOf({ key, siblings }: BackedUpKey): string {
+  const context = siblings[0]?.fencingToken === undefined ? undefined : '';
+  return `${stringifyExact({ key: keyOf(key), context, siblings: siblings.map(siblingJson) })}\n`;
+}
