@@ -11,7 +11,6 @@ import { rateText } from '../progress.ts';
 import type { UrlOptions } from '../remote-command.ts';
 import { forTerminal, LiveLines, print, say } from '../terminal.ts';
 import { bulkClientOf } from './bulk-client.ts';
-import { withBackupSource } from './dump-from-backup.ts';
 import { withPieces } from './dump-pieces.ts';
 import { LINE_END, propertiesAdder } from './dump-properties.ts';
 import { clusterSource, type DumpSource } from './dump-source.ts';
@@ -37,8 +36,9 @@ type Write = (content: string | Uint8Array) => Promise<boolean>;
 export async function dump(bucket: string, options: DumpOptions): Promise<number> {
   const { url, prefix, from } = options;
   const dumpFrom = (source: DumpSource): Promise<number> => dumpSource(source, bucket, options);
-  if (from !== undefined) return withBackupSource(from, bucket, prefix, dumpFrom);
-  return dumpFrom(clusterSource(await bulkClientOf(url), bucket, prefix));
+  if (from === undefined) return dumpFrom(clusterSource(await bulkClientOf(url), bucket, prefix));
+  const { withBackupSource } = await import('./dump-from-backup.ts');
+  return withBackupSource(from, bucket, prefix, dumpFrom);
 }
 
 async function dumpSource(source: DumpSource, bucket: string, options: DumpOptions): Promise<number> {

@@ -1,4 +1,5 @@
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
+import { eventually } from '../../support/eventually.ts';
 import { TestClient } from '../../support/redis-server.ts';
 import type { RealCluster } from './real-cluster.ts';
 
@@ -22,7 +23,7 @@ export async function writeEveryKind(cluster: RealCluster, prefixes: readonly st
     await client.put('plain', `${prefix}ü\u2028"\u{1f600}`, 'x'.repeat(100_000), all);
     await client.put('plain', `${prefix}deleted`, 'gone', all);
     await client.delete('plain', `${prefix}deleted`, all);
-    await client.put('plain', `${prefix}expired`, 'gone', { ...all, ttl: '1ms' });
+    await client.put('plain', `${prefix}expired`, 'gone', { ...all, ttl: '1s' });
     await client.counter('plain', `${prefix}counter`).increment(7, all);
     await client.set('plain', `${prefix}set`).add(['a', 'b'], all);
     await client.map('plain', `${prefix}map`).update({ name: 'Ada', visits: { increment: 2 } }, all);
@@ -39,4 +40,5 @@ export async function writeEveryKind(cluster: RealCluster, prefixes: readonly st
     if (/^-/m.test(replies)) throw new Error(replies);
   }
   redis.close();
+  await eventually(async () => (await client.get('plain', `${prefixes.at(-1)}expired`)).kind === 'missing');
 }

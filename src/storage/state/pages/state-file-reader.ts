@@ -6,12 +6,15 @@
  */
 import { closeSync, fstatSync, openSync } from 'node:fs';
 import { DecodeError } from '../../../core/bytes.ts';
+import { type CacheEntry, SecondChanceCache } from '../../../core/second-chance-cache.ts';
 import type { StateEntry } from '../../devices.ts';
 import { type Bounds, EVERYTHING, isBefore } from '../state-format.ts';
 import type { Trees } from './meta-pages.ts';
 import { cutShort, loadPageSync, loadTreesSync, loadValueSync } from './page-loader.ts';
 import type { LeafNode, TreePage } from './tree-page.ts';
 import { leafOf, TreeWalk } from './tree-walk.ts';
+
+const CACHED_PAGES = { sizeMax: 64, evictedSize: 16 };
 
 /** An entry whose value is read only on demand, since it may be large. */
 export interface UnreadEntry {
@@ -26,6 +29,8 @@ type TreeKey = UnreadEntry | { readonly key: Uint8Array; readonly read?: undefin
 export class StateFileReader {
   private readonly fileBytes: number;
   private readonly trees: Trees;
+  /** Searches for neighbouring ranges share most of their pages. */
+  private readonly cache = new SecondChanceCache<number, CacheEntry & { readonly page: TreePage }>(CACHED_PAGES);
 
   static open(path: string): StateFileReader {
     const descriptor = openSync(path, 'r');
@@ -127,7 +132,14 @@ export class StateFileReader {
   }
 
   private page(number: number): TreePage {
-    return loadPageSync(this.descriptor, this.trees, number);
+    const cached = this.cache.get(number);
+    if (cached !== undefined) {
+      cached.wasUsed = true;
+      return cached.page;
+    }
+    const page = loadPageSync(this.descriptor, this.trees, number);
+    this.cache.add(number, { page, size: 1, wasUsed: false });
+    return page;
   }
 
   private valueAt(leaf: TreePage, node: LeafNode): Uint8Array {
