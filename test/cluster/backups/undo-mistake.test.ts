@@ -100,7 +100,7 @@ it.each(['plain\0kept/counter', 'x'.repeat(5000)])('refuses a backup with a flip
 
 it.each(KIND_BUCKETS)('gets exactly the destroyed keys of %s back, and keeps all later writes', async (bucket) => {
   const keys = [...new Set(linesOf(before.get(bucket) ?? '').map(keyOf))];
-  await live(['delete', bucket, '--prefix', '', '--yes']);
+  for (const key of keys) await client.delete(bucket, key);
   for (const key of [...keys.filter((one) => !one.startsWith('deleted/')), 'new'])
     await client.put(bucket, key, key.startsWith('overwritten/') ? 'mistake' : 'later');
   const isLater = (line: string): boolean => /^(kept\/|new)/.test(keyOf(line));
