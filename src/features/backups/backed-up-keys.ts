@@ -80,8 +80,11 @@ export class BackedUpKeys {
     this.backups = backups.map((one) => ({ ...one, contribution: new Contribution(state, one.metadata.copiedIn) }));
     this.replicas = state.ownership.map(() => []);
     for (const { source, contribution } of this.backups) {
-      for (const { key, read } of source.range(ALL_CLOCKS)) {
-        const [partition, causalClock] = [keyPartition(key), readable(source.name, () => readClock(read()))];
+      for (const entry of source.range(ALL_CLOCKS)) {
+        const [partition, causalClock] = [
+          keyPartition(entry.key),
+          readable(source.name, () => readClock(source.checkedValue(entry))),
+        ];
         this.replicas[partition]?.push({ source, contribution, partition, causalClock });
       }
     }
@@ -90,20 +93,25 @@ export class BackedUpKeys {
   /** The keys of a range within one bucket, in byte order: a k-way merge of all replicas and hints. */
   *keysIn(range: KeyRange): Generator<BackedUpKey, void> {
     const next = new sortedBtree.default<ObjectKey, Position[]>(undefined, compareKeys);
+    /** The replicas of a partition mostly have the same next key, which then takes only one search. */
+    let latest: { readonly stored: Uint8Array; readonly positions: Position[] } | undefined;
     const advance = (cursor: Cursor): void => {
       const entry = cursor.entries.next().value;
       if (entry === undefined) return;
-      const key = cursor.replica === undefined ? parseHintKey(metaKeyText(entry.key)).key : objectKeyText(entry.key);
-      const others = next.get(key);
-      if (others === undefined) next.set(key, [{ cursor, entry }]);
-      else others.push({ cursor, entry });
+      if (latest === undefined || Buffer.compare(latest.stored, entry.key) !== 0) {
+        const key = cursor.replica === undefined ? parseHintKey(metaKeyText(entry.key)).key : objectKeyText(entry.key);
+        const positions: Position[] = [];
+        const isNew = next.setIfNotPresent(key, positions);
+        latest = { stored: entry.key, positions: isNew ? positions : (next.get(key) ?? positions) };
+      }
+      latest.positions.push({ cursor, entry });
     };
     const replicas = this.replicas.map((all) => withCopiesOf(range.from, all));
     const clocks = replicas.map((all) => all.map(({ causalClock }) => causalClock).reduce(union, EMPTY_DOTS));
     for (const replica of replicas.flat()) advance(objectsOf(replica, range));
     for (const cursor of this.hintsIn(range)) advance(cursor);
-    for (let key = next.minKey(); key !== undefined; key = next.minKey()) {
-      const positions = next.get(key) ?? [];
+    for (let first = next.nextHigherPair(undefined); first !== undefined; first = next.nextHigherPair(undefined)) {
+      const [key, positions] = first;
       next.delete(key);
       const { partition, copies } = copiesAt(positions, replicas);
       const found = this.shown(partition, key, mergeCopies(this.state, key, copies, clocks[partition] ?? EMPTY_DOTS));
@@ -139,7 +147,7 @@ export class BackedUpKeys {
       const key = pageKeyOf(owner, name);
       const copies = withCopiesOf(key, this.replicas[partition] ?? []).map((replica) => {
         const [entry] = objectsOf(replica, { from: key, to: keyAfter(key) }).entries;
-        return { value: entry?.read(), causalClock: replica.causalClock };
+        return { value: entry && replica.source.checkedValue(entry), causalClock: replica.causalClock };
       });
       const page = pageIn(mergeCopies(this.state, key, copies, EMPTY_DOTS));
       if (page !== undefined) return page.bytes;
@@ -163,14 +171,14 @@ function copiesAt(positions: readonly Position[], replicas: readonly (readonly R
   const copies: Copy[] = [];
   for (const { cursor, entry } of positions) {
     if (cursor.replica === undefined) {
-      const hint = readable(cursor.source.name, () => decodeHint(entry.read()));
+      const hint = readable(cursor.source.name, () => decodeHint(cursor.source.checkedValue(entry)));
       partition = hint.partition;
       copies.push({ value: Uint8Array.from(encodeContainer(hint.writes.container)), causalClock: EMPTY_DOTS });
     } else partition = cursor.replica.partition;
   }
   for (const replica of replicas[partition] ?? []) {
-    const value = positions.find(({ cursor }) => cursor.replica === replica)?.entry.read();
-    copies.push({ value, causalClock: replica.causalClock });
+    const entry = positions.find(({ cursor }) => cursor.replica === replica)?.entry;
+    copies.push({ value: entry && replica.source.checkedValue(entry), causalClock: replica.causalClock });
   }
   return { partition, copies };
 }

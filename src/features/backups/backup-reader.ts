@@ -2,7 +2,7 @@ import { DecodeError } from '../../core/bytes.ts';
 import { FatalError, StoreError } from '../../platform/contracts/errors.ts';
 import type { Checksum32, StateEntry, StateTable } from '../../storage/devices.ts';
 import type { StateFileReader, UnreadEntry } from '../../storage/state/pages/state-file-reader.ts';
-import { type Bounds, checkedContent, EVERYTHING, isBefore, metaStateKey } from '../../storage/state/state-format.ts';
+import { type Bounds, checkedContent, EVERYTHING, metaStateKey } from '../../storage/state/state-format.ts';
 
 const ENTRIES_PER_STEP = 500;
 const STEP_BYTES = 4 << 20;
@@ -11,7 +11,7 @@ const STEP_BYTES = 4 << 20;
 export class BackupReader {
   /** `name`: what errors call the backup, such as `the backup nightly/n2`. */
   constructor(
-    private readonly stored: Pick<StateFileReader, 'get' | 'entries' | 'around'>,
+    private readonly stored: Pick<StateFileReader, 'get' | 'entries' | 'range'>,
     private readonly checksum32: Checksum32,
     readonly name: string,
   ) {}
@@ -23,7 +23,7 @@ export class BackupReader {
       *entries() {
         yield* state.range(...EVERYTHING);
       },
-      *around(bounds: Bounds) {
+      *range(bounds: Bounds) {
         for (const { key, value } of state.range(...bounds)) yield { key, read: () => value };
       },
     };
@@ -38,18 +38,17 @@ export class BackupReader {
     });
   }
 
-  /** The entries of a range, in key order. Each is checked when its value is read, which the caller must not omit. */
+  /** The entries of a range, in key order. The caller must pass each to {@link checkedValue}, which checks its key too. */
   *range(bounds: Bounds): Generator<UnreadEntry, undefined> {
     try {
-      for (const entry of this.stored.around(bounds)) {
-        const { key } = entry;
-        const read = () => readable(this.name, () => this.verified({ key, value: entry.read() }).value);
-        if (isBefore(key, bounds[0]) || !isBefore(key, bounds[1])) read();
-        else yield { key, read };
-      }
+      yield* this.stored.range(bounds, (neighbour) => this.checkedValue(neighbour));
     } catch (error) {
       throw named(this.name, error);
     }
+  }
+
+  checkedValue({ key, read }: UnreadEntry): Uint8Array {
+    return readable(this.name, () => this.verified({ key, value: read() }).value);
   }
 
   /** All entries in key order, a batch per event-loop tick. */

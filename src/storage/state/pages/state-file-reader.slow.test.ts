@@ -92,8 +92,11 @@ it('returns as many entries as were stored, or rejects the file, after any chang
   );
 });
 
-const keysAround = (bytes: Buffer, bounds: Bounds): string[] =>
-  reading(bytes, (reader) => Array.from(reader.around(bounds), ({ key }) => String(key)));
+function keysAround(bytes: Buffer, bounds: Bounds): { inside: string[]; neighbours: string[] } {
+  const neighbours: string[] = [];
+  const inside = reading(bytes, (reader) => [...reader.range(bounds, ({ key }) => neighbours.push(String(key)))]);
+  return { inside: inside.map(({ key }) => String(key)), neighbours: neighbours.sort() };
+}
 
 it('reads a range with the nearest entry on each side', () => {
   const keys = stored.map(({ key }) => String(Buffer.from(key)));
@@ -102,7 +105,7 @@ it('reads a range with the nearest entry on each side', () => {
     fc.property(bound, bound, (one, other) => {
       const [start = '', end = ''] = [one, other].sort();
       const [first = 0, after = 0] = [start, end].map((text) => keys.filter((key) => key < text).length);
-      const expected = keys.slice(Math.max(0, first - 1), after + 1);
+      const expected = { inside: keys.slice(first, after), neighbours: [keys[first - 1], keys[after]].filter(Boolean) };
       expect(keysAround(intact, [Buffer.from(start), Buffer.from(end)])).toEqual(expected);
     }),
     { numRuns: 200 },

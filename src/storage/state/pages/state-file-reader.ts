@@ -22,9 +22,6 @@ export interface UnreadEntry {
   readonly read: () => Uint8Array;
 }
 
-/** A key of a branch has no value. It is after all keys to its left, and not after any to its right. */
-type TreeKey = UnreadEntry | { readonly key: Uint8Array; readonly read?: undefined };
-
 /** Errors of all methods: DecodeError, if the file is damaged or cut short; those of the operating system. */
 export class StateFileReader {
   private readonly fileBytes: number;
@@ -48,7 +45,7 @@ export class StateFileReader {
     if (this.fileBytes % this.trees.pageBytes !== 0) throw cutShort(descriptor);
     // The size proves little, because LMDB does not write last pages that are free. But the list of free pages is
     // written last, so it shows most cuts at once.
-    for (const { read } of this.keysIn(new TreeWalk(this.trees.freeRoot))) read?.();
+    for (const { read } of this.entriesIn(new TreeWalk(this.trees.freeRoot))) read();
   }
 
   get(key: Uint8Array): Uint8Array | undefined {
@@ -65,7 +62,7 @@ export class StateFileReader {
   /** All entries in key order. It ends without an error only if they are as many as the file has recorded. */
   *entries(): Generator<StateEntry, void> {
     let count = 0;
-    for (const { key, read } of inOrder(this.keysIn(new TreeWalk(this.trees.root)))) {
+    for (const { key, read } of this.entriesIn(new TreeWalk(this.trees.root))) {
       count++;
       yield { key, value: read() };
     }
@@ -73,56 +70,73 @@ export class StateFileReader {
   }
 
   /**
-   * The entries of a range, and the nearest one on each side of it. The caller must check these too: damage may have
-   * moved their keys out of the range. The order of all keys around the range is checked, so that none can hide.
+   * The entries of a range. `checkNeighbour` gets the nearest one on each side of it, whose key damage may have moved
+   * out of the range. The order of all keys around the range is checked, so that no other can hide.
    */
-  *around([start, end]: Bounds): Generator<UnreadEntry, void> {
-    let before: UnreadEntry | undefined;
-    for (const entry of inOrder(this.keysFrom(start))) {
-      if (isBefore(entry.key, start)) {
-        before = entry;
-        continue;
+  *range([start, end]: Bounds, checkNeighbour: (entry: UnreadEntry) => void): Generator<UnreadEntry, void> {
+    let before = this.endOfPreviousLeaf(start);
+    let hasBegun = false;
+    for (const entry of this.entriesIn(new TreeWalk(this.trees.root, [start, EVERYTHING[1]]), before?.key)) {
+      hasBegun ||= !isBefore(entry.key, start);
+      if (!hasBegun) before = entry;
+      else if (isBefore(entry.key, end)) yield entry;
+      else {
+        checkNeighbour(entry);
+        break;
       }
-      if (before !== undefined) yield before;
-      before = undefined;
-      yield entry;
-      if (!isBefore(entry.key, end)) return;
     }
-    if (before !== undefined) yield before;
+    if (before !== undefined) checkNeighbour(before);
   }
 
   close(): void {
     closeSync(this.descriptor);
   }
 
-  /** Begins with the last key of the previous leaf, since a damaged key of a branch may have misled the search. */
-  private *keysFrom(start: Buffer): Generator<TreeKey, void> {
-    const { root } = this.trees;
-    const backwards = new TreeWalk(root, [EVERYTHING[0], start], true);
+  /** The last entry before the leaf in which `start` belongs. It shows if a damaged branch has misled the search. */
+  private endOfPreviousLeaf(start: Buffer): UnreadEntry | undefined {
+    const backwards = new TreeWalk(this.trees.root, [EVERYTHING[0], start], true);
     let leaves = 0;
-    for (const number of backwards.pages()) {
-      const page = this.page(number);
-      backwards.enter(page);
-      if (!page.isLeaf || ++leaves < 2) continue;
-      const last = this.entryAt(page, page.count - 1);
-      if (!isBefore(last.key, start)) throw outOfOrder();
-      yield last;
-      break;
+    try {
+      for (const number of backwards.pages()) {
+        const page = this.page(number);
+        backwards.enter(page);
+        if (!page.isLeaf || ++leaves < 2) continue;
+        const last = this.entryAt(page, page.count - 1);
+        if (!isBefore(last.key, start)) throw outOfOrder();
+        return last;
+      }
+    } catch (error) {
+      throw explained(error);
     }
-    yield* this.keysIn(new TreeWalk(root, [start, EVERYTHING[1]]));
+    return undefined;
   }
 
-  /** All keys of the pages that the walk visits. */
-  private *keysIn(walk: TreeWalk): Generator<TreeKey, void> {
+  /**
+   * All entries of the leaves that the walk visits, which must come after `previous`. A key of a branch must be after
+   * all keys to its left, and not after any to its right.
+   */
+  private *entriesIn(walk: TreeWalk, previous?: Uint8Array): Generator<UnreadEntry, void> {
+    let branchKey: Uint8Array | undefined;
     let isFirstPath = true;
-    for (const number of walk.pages()) {
-      const key = walk.branchKey;
-      if (key !== undefined && !isFirstPath) yield { key };
-      const page = this.page(number);
-      if (!page.hasAllNodes) throw new DecodeError('a page lacks some of its records');
-      walk.enter(page);
-      isFirstPath &&= !page.isLeaf;
-      for (let index = 0; page.isLeaf && index < page.count; index++) yield this.entryAt(page, index);
+    try {
+      for (const number of walk.pages()) {
+        branchKey = isFirstPath ? undefined : (walk.branchKey ?? branchKey);
+        const page = this.page(number);
+        if (!page.hasAllNodes) throw new DecodeError('a page lacks some of its records');
+        walk.enter(page);
+        if (!page.isLeaf) continue;
+        isFirstPath = false;
+        if (branchKey && previous && (!isBefore(previous, branchKey) || isBefore(page.key(0), branchKey)))
+          throw outOfOrder();
+        for (let index = 0; index < page.count; index++) {
+          const entry = this.entryAt(page, index);
+          if (previous !== undefined && !isBefore(previous, entry.key)) throw outOfOrder();
+          previous = entry.key;
+          yield entry;
+        }
+      }
+    } catch (error) {
+      throw explained(error);
     }
   }
 
@@ -148,25 +162,7 @@ export class StateFileReader {
   }
 }
 
-/** Passes on the entries, and drops the keys of branches. */
-function* inOrder(keys: Iterable<TreeKey>): Generator<UnreadEntry, void> {
-  let previous: TreeKey | undefined;
-  try {
-    for (const next of keys) {
-      if (previous !== undefined && !isInOrder(previous, next)) throw outOfOrder();
-      previous = next;
-      if (next.read !== undefined) yield next;
-    }
-  } catch (error) {
-    throw explained(error);
-  }
-}
-
 const outOfOrder = (): DecodeError => new DecodeError('its keys are out of order');
-
-function isInOrder(previous: TreeKey, next: TreeKey): boolean {
-  return previous.read === undefined ? !isBefore(next.key, previous.key) : isBefore(previous.key, next.key);
-}
 
 /** A damaged offset leads beyond the buffer of its page. */
 function explained(error: unknown): unknown {
