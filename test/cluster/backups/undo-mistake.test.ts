@@ -108,7 +108,7 @@ it.each(KIND_BUCKETS)('gets exactly the destroyed keys of %s back, and keeps all
 
   const then = String((await fromBackup(bucket)).stdout);
   expect(await live(['load', bucket, '--if-absent'], then)).toMatchObject({ code: 0 });
-  expect((await client.get(bucket, keys.at(-1) ?? '')).text()).toBe('mistake');
+  expect(String((await live(['get', bucket, keys.at(-1) ?? ''])).stdout)).toBe('mistake');
   const overwritten = String((await fromBackup(bucket, '--prefix', 'overwritten/')).stdout);
   expect(await live(['load', bucket], overwritten)).toMatchObject({ code: 0 });
 
