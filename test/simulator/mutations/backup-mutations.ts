@@ -1,6 +1,6 @@
 import type { Mutation } from './mutation.ts';
 
-const MERGE = { file: 'features/backups/merged-backups.js', checkers: ['backups'] } as const;
+const MERGE = { file: 'features/backups/merged-copies.js', checkers: ['backups'] } as const;
 
 /** Restores of a whole cluster. */
 export const BACKUP_MUTATIONS: readonly Mutation[] = [
@@ -16,8 +16,8 @@ export const BACKUP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a restore brings back the keys of a bucket that was deleted between the backups',
     rule: 'bucket-stays-deleted',
-    find: 'causalClock.length === 0 || isDeleted',
-    replace: 'causalClock.length === 0',
+    find: '!this.deletedInPartitions[partition]?.has(bucketOf(ownerKeyOf(key)))',
+    replace: 'true',
     features: ['backups', 'bucket-deletions'],
     seedsMax: 300,
     ...MERGE,
