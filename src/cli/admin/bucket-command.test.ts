@@ -74,6 +74,8 @@ describe('quorate bucket', () => {
   });
 
   it('sets and removes a quota', async () => {
+    expect((await bucket('--quota-bytes 1.5GiB')).text).toContain('quota-bytes  1536MiB\n');
+    expect((await bucket('--quota-bytes 10MB')).text).toContain('quota-bytes  10000000\n');
     expect((await bucket('--quota-bytes 10GiB')).text).toContain('quota-bytes  10GiB\n');
     await http?.server.close();
     expect((await bucket('--quota-bytes 1MiB --r 1', '--quota-bytes default')).own).toEqual([

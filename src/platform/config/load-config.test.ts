@@ -62,6 +62,10 @@ describe('a sound file', () => {
     const limitsOf = (limits: object) => configOf(file({ limits })).limits;
     const mib = 1024 ** 2;
     const defaults = limitsOf({});
+    expect(limitsOf({ valueBytes: '10MB', hintBytes: '1.5GiB' })).toMatchObject({
+      valueBytes: 1e7,
+      hintBytes: 1536 * mib,
+    });
     expect(limitsOf({ valueBytes: '16MiB' })).toEqual({ ...defaults, valueBytes: 16 * mib });
     expect(limitsOf({ valueBytes: '32MiB' })).toEqual({ ...defaults, valueBytes: 32 * mib, objectBytes: 64 * mib });
     expect(limitsOf({ valueBytes: '64MiB' })).toEqual({
@@ -261,8 +265,8 @@ describe('a value of the wrong kind', () => {
     ['nodes[0].bind: expected a host name or address to listen on', fileWithNode(0, { bind: 'a b' })],
     ['limits.valueBytes: expected a size 1..64MiB', file({ limits: { valueBytes: '1GiB' } })],
     [
-      'limits.valueBytes: expected a size 1..64MiB: write a whole number of bytes, KiB, MiB or GiB, not "4MB"',
-      file({ limits: { valueBytes: '4MB' } }),
+      'limits.valueBytes: expected a size 1..64MiB: write a whole number of bytes, or a number with KiB, MiB, GiB, TiB, kB, MB, GB or TB, not "4M"',
+      file({ limits: { valueBytes: '4M' } }),
     ],
     [
       'limits.siblings: expected a whole number 1..1024: write digits without a unit, not "8KiB"',

@@ -9,16 +9,35 @@ describe('sizes', () => {
     ['64KiB', 65_536],
     ['1MiB', 1_048_576],
     ['2GiB', 2_147_483_648],
+    ['1.5GiB', 1_610_612_736],
+    ['0.1KiB', 102],
+    ['10MB', 10_000_000],
+    ['1.1 kb', 1100],
+    ['2TiB', 2 ** 41],
+    ['900B', 900],
   ])('%s is %d bytes', (text, bytes) => {
     expect(parseBytes(text)).toBe(bytes);
   });
 
-  it.each(['', 'MiB', '-1', '+1', '1.5MiB', '1 MiB', '1mib', '1MB', '01', '1e3', '9007199254740993', '1constructor'])(
-    '%j is refused',
-    (text) => {
-      expect(parseBytes(text)).toBeUndefined();
-    },
-  );
+  it.each([
+    '',
+    'MiB',
+    '-1',
+    '+1',
+    '1.5',
+    '1.5B',
+    '1,5MB',
+    '1.MB',
+    '1 0MB',
+    '1M',
+    '0.0001kB',
+    '01',
+    '1e3',
+    '9007199254740993',
+    '1constructor',
+  ])('%j is refused', (text) => {
+    expect(parseBytes(text)).toBeUndefined();
+  });
 
   it('parse back to the same number once formatted', () => {
     fc.assert(fc.property(fc.maxSafeNat(), (bytes) => parseBytes(formatBytes(bytes)) === bytes));
