@@ -161,7 +161,7 @@ export class Membership {
   }
 
   hasLostFolder(node: NodeId): boolean {
-    return this.groupMembership.lostFolders.has(node);
+    return this.groupMembership.lostFolders.hasLost(node);
   }
 
   get metadata(): MetadataGroup | undefined {

@@ -153,6 +153,26 @@ it('what only a node itself can know is no problem of the cluster, and told by i
   expect(problems('n2')).toEqual([]);
 });
 
+it('a node that is admitted is never said to have lost its data folder', async () => {
+  writeFile(cluster, 'n4');
+  await cluster.launch('n4');
+  const { api } = cluster.node('n1');
+  await cluster.until(() => api.cluster().members.length === 4, 'n4 to wait');
+  await cluster.settle(api.changes.stage({ kind: 'join', id: nodeId('n4') }, 5000));
+  const { epoch } = await cluster.settle(api.changes.plan());
+  await cluster.settle(api.changes.apply(epoch, 5000));
+  const said = new Set<string>();
+  for (let ms = 0; ms < 6000; ms += 5) {
+    for (const id of ['n1', 'n2', 'n3']) {
+      const { problems: all } = cluster.node(id).api.health();
+      for (const text of [...problems(id), ...all.map(({ problem }) => problem)]) said.add(text);
+    }
+    await cluster.pass(5);
+  }
+  expect([...said].join('; ')).not.toContain('lost');
+  expect(problems()).toEqual([]);
+});
+
 it('a majority that runs without its data is told from one that only starts, by all nodes', async () => {
   for (const id of ['n1', 'n2', 'n3']) await cluster.crash(id);
   for (const id of ['n1', 'n2']) cluster.wipe(id);

@@ -146,8 +146,11 @@ async function replyTo(from: NodeId, theirs: Introduction, deps: IntroductionHan
     if (known === undefined && theirs.file !== '') folder.others.set(from, theirs.store);
     return { kind: 'new', store: folder.id, file: foundingSettings(config), known, place: own && placementOf(own) };
   }
-  if (group.currentState.members.some((one) => one.id === from))
-    deps.lostFolders.introduced(from, { isEmpty: theirs.number === undefined });
+  const member = group.currentState.members.find((one) => one.id === from);
+  if (member !== undefined) {
+    const isNew = member.grant === 0 || member.state === 'down';
+    deps.lostFolders.introduced(from, { isEmpty: theirs.number === undefined, isNew });
+  }
   if (!(await group.refresh(REFRESH_MS)))
     return { kind: 'unsure', why: group.whyNoLeader, action: leaderAdvice(group.lostVoters, deps) };
   const state = group.currentState;

@@ -6,20 +6,32 @@ import type { Clock } from '../../../platform/contracts/ports.ts';
 /** A node that waits for readmission introduces itself again within this time. */
 const RECENT_MS = 5000;
 
+interface IntroducedFolder {
+  /** It is empty, rather than an older copy. */
+  readonly isEmpty: boolean;
+  /** Its node has not served as this member before, so it had no folder to lose. */
+  readonly isNew: boolean;
+}
+
 /** Members that run without their latest data folder, and wait for the metadata group to readmit them. */
 export class LostFolders {
-  private readonly heard = new Map<NodeId, { readonly atMs: number; readonly isEmpty: boolean }>();
+  private readonly heard = new Map<NodeId, IntroducedFolder & { readonly atMs: number }>();
 
   constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {}
 
-  /** Records that the node has just introduced itself. `isEmpty`: its folder is empty, rather than an older copy. */
-  introduced(node: NodeId, { isEmpty }: { readonly isEmpty: boolean }): void {
-    this.heard.set(node, { atMs: this.clock.monotonicMs(), isEmpty });
+  /** Records that the node has just introduced itself. */
+  introduced(node: NodeId, folder: IntroducedFolder): void {
+    this.heard.set(node, { ...folder, atMs: this.clock.monotonicMs() });
   }
 
+  /** Also true for a new member: it cannot vote without a folder either. */
   has(node: NodeId): boolean {
     const heard = this.heard.get(node);
     return heard !== undefined && this.clock.monotonicMs() - heard.atMs < RECENT_MS;
+  }
+
+  hasLost(node: NodeId): boolean {
+    return this.has(node) && this.heard.get(node)?.isNew === false;
   }
 
   /** `n1 and n2 have empty data folders`. */
