@@ -11,10 +11,16 @@ export class RedisMetrics {
   malformed = 0;
   /** Connections closed because the client did not read its replies, or held too much memory. */
   cutOff = 0;
+  /** All connections since the start. */
+  accepted = 0;
   private readonly commands = new Map<string, number>();
   private readonly errors = new Map<string, number>();
 
-  constructor(registry: Registry, connections: () => number, relay: PubSubCounts) {
+  constructor(
+    registry: Registry,
+    readonly connections: () => number,
+    relay: PubSubCounts,
+  ) {
     const { subscriptions } = relay;
     liveGauge(
       registry,
@@ -57,6 +63,10 @@ export class RedisMetrics {
         [{ reason: 'unread' }, this.cutOff],
       ],
     );
+  }
+
+  get commandCount(): number {
+    return Array.from(this.commands.values()).reduce((sum, count) => sum + count, 0);
   }
 
   count(command: string): void {

@@ -5,6 +5,7 @@ import { WaitingClients } from './blocking/waiting-clients.ts';
 import { Connection, type ConnectionDeps } from './connection/connection.ts';
 import { describeClient } from './connection/session-commands.ts';
 import type { RedisSharing } from './create-sharing.ts';
+import { RecentKeyCounts } from './discovery/recent-key-counts.ts';
 import { COMMANDS } from './dispatch/command-table.ts';
 import { Buckets } from './keys/buckets.ts';
 import { RedisMetrics } from './metrics.ts';
@@ -35,7 +36,6 @@ export class RedisServer implements OtherProtocol {
   private unsent = new Set<Connection>();
   /** They run while there are connections. */
   private timers: readonly NodeJS.Timeout[] = [];
-  private lastId = 0;
 
   constructor(service: Service, { relay, scripts }: RedisSharing) {
     const { connections } = this;
@@ -49,6 +49,7 @@ export class RedisServer implements OtherProtocol {
       scripts,
       waiting: new WaitingClients({ service, buckets }),
       metrics: new RedisMetrics(service.options.metrics, () => connections.size, relay),
+      keyCounts: new RecentKeyCounts(service),
       clients: () => Array.from(connections, ({ session }) => describeClient(session)),
       sendSoon: (connection) => this.sendSoon(connection),
     };
@@ -60,7 +61,7 @@ export class RedisServer implements OtherProtocol {
 
   take(socket: Socket, first: Buffer): void {
     socket.setKeepAlive(true, KEEP_ALIVE_MS);
-    const connection = new Connection(socket, this.deps, ++this.lastId);
+    const connection = new Connection(socket, this.deps, ++this.deps.metrics.accepted);
     this.connections.add(connection);
     if (this.connections.size === 1) this.startPolling();
     socket.once('close', () => {

@@ -141,6 +141,28 @@ describe('DBSIZE', () => {
     expect(listed).not.toHaveBeenCalled();
   });
 
+  it('is shared by plain INFO commands for a second', async () => {
+    const counts = vi.spyOn(api().keys, 'usageOf');
+    for (let i = 0; i < 10; i++) expect(await send('INFO')).toContain('db0:keys=1,');
+    expect(counts).toHaveBeenCalledOnce();
+    await send('SET', 'second', 'v');
+    await cluster.pass(1000);
+    expect(await send('INFO')).toContain('db0:keys=2,');
+  });
+
+  it('does not delay a plain INFO while the other nodes hang', async () => {
+    await send('INFO');
+    await cluster.pass(1000);
+    for (const id of ['n2', 'n3']) cluster.pause(id);
+    const replies: string[] = [];
+    for (const [i, withinMs] of [101, 1].entries()) {
+      void redis('INFO').then((reply) => replies.push(reply));
+      await cluster.pass(withinMs);
+      expect(replies[i]).toContain('db0:keys=1,');
+      await cluster.pass(1000);
+    }
+  });
+
   it('leaves out keys from the moment they expire, and lists nothing', async () => {
     const listed = listings();
     await send('SET', 'later', 'v', 'EX', '1000');

@@ -126,6 +126,19 @@ it('whoever deletes all databases needs the right to each', async () => {
   );
 });
 
+it('a plain INFO counts the keys of only those databases that the client may read', async () => {
+  await repliesTo(`AUTH carts ${OPERATOR}`, 'SET a 1', 'SELECT 1', 'SET a 1', 'SELECT 0');
+  const databasesFor = async (token: string) => {
+    const reply = await repliesTo(`AUTH carts ${token}`, 'INFO');
+    expect(reply).toContain('redis_version:');
+    return reply.match(/db\d+(?=:keys)/g) ?? [];
+  };
+  expect(await databasesFor(OPERATOR)).toEqual(['db0', 'db1']);
+  expect(await databasesFor(tokenFor(['carts-1'], []))).toEqual(['db1']);
+  expect(await databasesFor(tokenFor(['carts/a'], []))).toEqual([]);
+  expect(await databasesFor(tokenFor(['others'], []))).toEqual([]);
+});
+
 it('only administrators see the clients of other buckets', async () => {
   const other = new TestClient(redis.port);
   await other.ask(`AUTH payments ${OPERATOR}`);

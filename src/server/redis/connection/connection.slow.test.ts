@@ -286,12 +286,16 @@ describe('commands on several keys', () => {
     expect(await client.ask(['KEYS', '*'.repeat(3000)])).toMatch(/^-ERR a pattern can have at most/);
   });
 
-  it('are counted for INFO if it is asked for them', async () => {
+  it('are counted for INFO', async () => {
     await client.ask('MSET a 1 b 2', 'SELECT 3', 'SET a 1');
     const keyspace = '# Keyspace\r\ndb0:keys=2,expires=0,avg_ttl=0\r\ndb3:keys=1,expires=0,avg_ttl=0\r\n';
     expect(await client.ask('INFO keyspace')).toBe(lines(`$${keyspace.length}`, keyspace));
     expect(await client.ask('INFO all')).toMatch(/# Server\r\n.*role:master\r\n.*db3:keys=1/s);
-    expect(await client.ask('INFO')).not.toContain('Keyspace');
+    const plain = await client.ask('INFO');
+    expect(plain).toContain(keyspace);
+    // What `redis-cli --stat` reads.
+    for (const field of ['used_memory', 'connected_clients', 'total_commands_processed', 'total_connections_received'])
+      expect(plain).toMatch(new RegExp(`\\n${field}:[1-9]\\d*\\r`));
     expect(await client.ask('INFO replication cluster')).toMatch(/^\$\d+\r\n# Replication\r\n[^#]*# Cluster\r\n[^#]*$/);
   });
 

@@ -13,6 +13,7 @@ import type { Sentinel } from '../sentinel/sentinel.ts';
 import type { Session } from './session.ts';
 
 export interface SessionContext extends InfoSource {
+  readonly clients: () => readonly string[];
   readonly session: Session;
   readonly scripts: ScriptExchange;
   readonly sentinel: Sentinel;

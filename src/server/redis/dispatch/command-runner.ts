@@ -8,6 +8,7 @@ import { CommandError, noMemory, notInMulti, unknownCommand } from '../commands/
 import { CommandGate } from '../connection/command-gate.ts';
 import type { Session } from '../connection/session.ts';
 import type { SessionCommand } from '../connection/session-commands.ts';
+import type { RecentKeyCounts } from '../discovery/recent-key-counts.ts';
 import type { Buckets } from '../keys/buckets.ts';
 import { keyOf } from '../keys/key-names.ts';
 import type { KeyPlan, KeyStep } from '../keys/key-plan.ts';
@@ -46,6 +47,7 @@ export interface RunnerDeps {
   readonly waiting: WaitingClients;
   readonly relay: Relay;
   readonly metrics: RedisMetrics;
+  readonly keyCounts: RecentKeyCounts;
   readonly clients: () => readonly string[];
 }
 
@@ -211,7 +213,7 @@ export class CommandRunner {
   }
 
   runOnDatabase(run: SpaceCommand, { access, isForAll }: DatabaseScope, args: readonly string[], done: Done): void {
-    const { service, buckets, clients, waiting } = this.deps;
+    const { service, buckets, metrics, waiting } = this.deps;
     const { bucket, allBuckets, token, auth } = this.session;
     // The client's identity is fixed now: later commands may log in again.
     const bearer = { token, auth };
@@ -225,7 +227,7 @@ export class CommandRunner {
           .map((one, database) => [database, one] as const)
           .filter(([, one]) => one === bucket || (isForAll && buckets.isLinearizable(one)));
         for (const [, one] of used) check(one);
-        return await run({ service, buckets, clients, waiting, bucket, used: new Map(used) }, args);
+        return await run({ service, buckets, metrics, waiting, bucket, used: new Map(used) }, args);
       } catch (error) {
         return error instanceof StoreError ? failureOf(error, access === 'write') : this.failureOf(error);
       }

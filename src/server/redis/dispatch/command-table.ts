@@ -4,7 +4,7 @@ import { ANY_NUMBER as ANY } from '../commands/command.ts';
 import { timeReply } from '../commands/time-reply.ts';
 import * as session from '../connection/session-commands.ts';
 import { cluster } from '../discovery/cluster-commands.ts';
-import { info, wantsKeyspace } from '../discovery/server-info.ts';
+import { info, keyspaceSection, keyspaceWanted } from '../discovery/server-info.ts';
 import * as space from '../keys/key-space.ts';
 import { type Done, OK, Status } from '../protocol/reply.ts';
 import type { SubscriptionKind } from '../pubsub/messages.ts';
@@ -77,8 +77,15 @@ const ping: Handler = (runner, args, done) => {
 };
 
 const serverInfo: Handler = (runner, args, done) => {
-  if (runner.transaction !== undefined || !wantsKeyspace(args)) runner.runOnSession(info, args, done);
-  else runner.runOnDatabase(space.infoWithKeys, { access: 'read', isForAll: true }, args, done);
+  const { deps, session, transaction } = runner;
+  const wanted = transaction === undefined ? keyspaceWanted(args) : 'none';
+  if (wanted === 'exact')
+    return runner.runOnDatabase(space.infoWithKeys, { access: 'read', isForAll: true }, args, done);
+  const text = (): string => info({ ...deps, session }, args);
+  if (wanted === 'none') return runner.runOnSession(text, args, done);
+  // Composed now, because later commands may change the session.
+  const local = text();
+  void deps.keyCounts.of(session).then((counts) => done(counts ? `${local}\r\n${keyspaceSection(counts)}` : local));
 };
 
 const ROWS: Readonly<Record<string, Command>> = {
