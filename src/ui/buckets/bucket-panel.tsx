@@ -5,7 +5,7 @@ import { useEffect, useState } from 'preact/hooks';
 import type { BucketsView, EffectiveProperties } from '../../admin/api.ts';
 import type { BucketProperties } from '../../core/cluster/bucket-properties.ts';
 import { LEVEL_NAMES, parseLevel } from '../../core/quorum/quorum-spec.ts';
-import { formatBytes, parseBytes } from '../../platform/config/units.ts';
+import { formatBytes, parseBytes, SIZE_FORMS } from '../../platform/config/units.ts';
 import type { BucketUsage } from '../../replication/coordinator/api.ts';
 import { getJson, request, sendJson } from '../api.ts';
 import { bytes, count } from '../format.ts';
@@ -17,8 +17,13 @@ export interface BucketPanelProps {
   readonly usage: BucketUsage | undefined;
   /** The bucket's own. */
   readonly properties: BucketProperties | undefined;
+  /** The request for the page of buckets that would list it. */
+  readonly listPath: string;
   readonly changed: () => void;
 }
+
+/** Long, because the node asks all others for their counts. */
+export const LIST_EVERY_MS = 4000;
 
 const pathOf = (bucket: string): string => `/v1/buckets/${encodeURIComponent(bucket)}`;
 /** Shorter than the browser's own timeout, whatever the node's default is. */
@@ -32,7 +37,7 @@ async function changeProperties(bucket: string, changes: object): Promise<void> 
 }
 
 /** Sets the quota or the quorums of a bucket, or deletes it. */
-export function BucketPanel({ bucket, usage, properties = {}, changed }: BucketPanelProps): VNode {
+export function BucketPanel({ bucket, usage, properties = {}, listPath, changed }: BucketPanelProps): VNode {
   const [hasDeletionBegun, setDeletionBegun] = useState(false);
   const { data, error, refresh } = usePoll<EffectiveProperties>(hasDeletionBegun ? undefined : pathOf(bucket));
   // Somebody else may have begun it, or this page before it was reloaded.
@@ -47,7 +52,9 @@ export function BucketPanel({ bucket, usage, properties = {}, changed }: BucketP
         {bucket}
       </h2>
       <Missing error={error} />
-      {hasDeletionBegun && <Deletion bucket={bucket} changed={changed} />}
+      {hasDeletionBegun && (
+        <Deletion bucket={bucket} listPath={listPath} changed={changed} recreated={() => setDeletionBegun(false)} />
+      )}
       {data !== undefined && (
         <div class="columns">
           <QuotaForm bucket={bucket} quotaBytes={data.quotaBytes} saved={saved} />
@@ -76,9 +83,10 @@ function QuotaForm({ bucket, quotaBytes, saved }: QuotaFormProps): VNode {
   const text = typed ?? (quotaBytes === undefined ? '' : formatBytes(quotaBytes));
   const { isBusy, error, run } = useAction();
   const save = async (): Promise<void> => {
-    const size = text.replaceAll(' ', '');
+    const size = text.trim();
     const wanted = parseBytes(size);
-    if (size !== '' && !wanted) throw new Error('quota: expected a size above 0, such as 500MiB or 2GiB, or nothing');
+    if (size !== '' && !wanted)
+      throw new Error(`quota: expected a size above 0, such as 10MB or 1.5GiB, or nothing. Write ${SIZE_FORMS}`);
     await changeProperties(bucket, { quotaBytes: wanted });
     saved();
   };
@@ -176,11 +184,24 @@ function DeleteForm({
   );
 }
 
-/** Follows a deletion that has begun. It polls for itself, so that no response from before counts as its end. */
-function Deletion({ bucket, changed }: Pick<BucketPanelProps, 'bucket' | 'changed'>): VNode {
+interface DeletionProps extends Pick<BucketPanelProps, 'bucket' | 'listPath' | 'changed'> {
+  /** Called once a new bucket has the name. */
+  readonly recreated: () => void;
+}
+
+/**
+ * Follows a deletion that has begun. It polls for itself, so that no earlier response counts as the end of the deletion,
+ * or as a new bucket.
+ */
+function Deletion({ bucket, listPath, changed, recreated }: DeletionProps): VNode {
   const { data, error } = usePoll<EffectiveProperties>(pathOf(bucket));
   const isDone = data !== undefined && data.deleting !== true;
-  useEffect(changed, [isDone]);
+  const { data: list } = usePoll<BucketsView>(isDone ? listPath : undefined, LIST_EVERY_MS);
+  const exists = list?.others.includes(bucket) || list?.buckets.some((one) => one.bucket === bucket);
+  useEffect(changed, [isDone, exists]);
+  useEffect(() => {
+    if (exists) recreated();
+  }, [exists]);
   const waits = data?.waitsFor === undefined ? '' : ` It waits for ${formatList(data.waitsFor)}.`;
   return (
     <>

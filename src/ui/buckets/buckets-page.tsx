@@ -8,10 +8,7 @@ import { hrefTo, route } from '../route.ts';
 import { Bar, Missing, Section } from '../shared.tsx';
 import { useSignal } from '../signal.ts';
 import { usePoll } from '../use-poll.ts';
-import { BucketPanel } from './bucket-panel.tsx';
-
-/** Long, because the node asks all others for their counts. */
-const EVERY_MS = 4000;
+import { BucketPanel, LIST_EVERY_MS } from './bucket-panel.tsx';
 
 const ACCURACIES: Readonly<Record<Accuracy, string>> = {
   exact: 'a majority of the owners agree',
@@ -23,14 +20,22 @@ export function BucketsPage(): VNode {
   const { given } = useSignal(route);
   const [chosen, after] = [given.get('bucket') ?? undefined, given.get('after') ?? undefined];
   const query = after === undefined ? '' : `?after=${encodeURIComponent(after)}`;
-  const { data, error, refresh } = usePoll<BucketsView>(`/v1/buckets${query}`, EVERY_MS);
+  const listPath = `/v1/buckets${query}`;
+  const { data, error, refresh } = usePoll<BucketsView>(listPath, LIST_EVERY_MS);
   if (data === undefined) return <Missing error={error} />;
   const usage = data.usage?.find(({ bucket }) => bucket === chosen);
   const properties = data.buckets.find(({ bucket }) => bucket === chosen)?.properties;
   return (
     <>
       {chosen !== undefined && (
-        <BucketPanel key={chosen} bucket={chosen} usage={usage} properties={properties} changed={refresh} />
+        <BucketPanel
+          key={chosen}
+          bucket={chosen}
+          usage={usage}
+          properties={properties}
+          listPath={listPath}
+          changed={refresh}
+        />
       )}
       <Section title="Buckets" note="sizes are those of one replica">
         <BucketTable view={data} after={after} />

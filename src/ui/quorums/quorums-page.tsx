@@ -2,13 +2,13 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { Problem, request } from '../api.ts';
 import { count } from '../format.ts';
-import { writeAgain } from '../keys/key-client.ts';
 import { route } from '../route.ts';
 import { Outcome, Section, Select, Text } from '../shared.tsx';
 import { useAction } from '../use-poll.ts';
 import { QuorumTable } from './quorum-table.tsx';
 import type { Explanation } from './request-trace.ts';
 import { Timeline } from './timeline.tsx';
+import { writeBack } from './write-back.ts';
 
 export function QuorumsPage({ n = 3 }: { readonly n?: number | undefined }): VNode {
   const { given } = route.value;
@@ -38,7 +38,7 @@ export function QuorumsPage({ n = 3 }: { readonly n?: number | undefined }): VNo
     const document = await response.json();
     return response.status === 404 ? document.explain : document;
   };
-  const write = (r?: number): Promise<unknown> => writeAgain({ bucket, key }, `w=${w}&sloppy=${isSloppy}`, r);
+  const write = (r?: number): Promise<unknown> => writeBack({ bucket, key }, `w=${w}&sloppy=${isSloppy}`, r);
   return (
     <div class="explorer">
       <Section title="One request" note="see which nodes it asks, and when they respond">
@@ -67,7 +67,8 @@ export function QuorumsPage({ n = 3 }: { readonly n?: number | undefined }): VNo
         <p class="soft">
           “Write” and “Overwrite” read the key’s current value and store it again. If the key does not exist, they store
           the current time as its value. An overwrite sends no context: it first reads r replicas, and replaces what
-          they have, even a value that another client has just written.
+          they have, even a value that another client has just written. While the key has no read quorum, both store the
+          value of one replica, which may be stale.
         </p>
         <Outcome error={error} />
         {explanation !== undefined && <Timeline explanation={explanation} />}

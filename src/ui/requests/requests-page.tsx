@@ -40,8 +40,14 @@ export function RequestsPage(): VNode {
               unit="/s"
               times={times}
               lines={[
-                // Drawn first, so that it does not hide the other line where both are 0.
-                { label: 'errors', colour: 'trouble', values: series.errors.map((count) => count / stepS) },
+                // Drawn first, so that it does not hide the other line where both are 0. The area shows where
+                // the other line hides this one, because all requests fail.
+                {
+                  label: 'errors',
+                  colour: 'trouble',
+                  isFilled: true,
+                  values: series.errors.map((count) => count / stepS),
+                },
                 { label: 'requests', colour: 'accent', values: series.count.map((count) => count / stepS) },
               ]}
             />
@@ -66,6 +72,7 @@ export function RequestsPage(): VNode {
 export interface Line {
   readonly label: string;
   readonly colour: 'accent' | 'mark' | 'trouble';
+  readonly isFilled?: boolean;
   readonly values: readonly (number | null)[];
 }
 
@@ -153,6 +160,7 @@ function optionsFor(element: Element, unit: string, lines: readonly Line[]): uPl
           label: line.label,
           stroke: colour(line.colour),
           width: 1.5,
+          ...(line.isFilled && { fill: `color-mix(in srgb, ${colour(line.colour)} 30%, transparent)` }),
           // An isolated value needs a point, because it has no line.
           points: { show: true, size: 5, filter: (plot, position) => lonePoints(plot.data[position] ?? []) },
           // If the pointer is not over the chart, the latest value.
