@@ -13,6 +13,12 @@ export function go(href: string): void {
   location.hash = href;
 }
 
+/** Changes the address without a new entry in the history. */
+export function replaceRoute(href: string): void {
+  route.set(parse(href));
+  history.replaceState(history.state, '', href);
+}
+
 export function hrefTo(view: string, given: Readonly<Record<string, string | undefined>> = {}): string {
   const entries = Object.entries(given).filter((entry): entry is [string, string] => entry[1] !== undefined);
   const query = new URLSearchParams(entries).toString();

@@ -51,11 +51,14 @@ export function forgetUnsaved(): void {
   store();
 }
 
-/** State kept under a name until it is set to undefined, or until the user leaves while it `isUntouched`. */
+/**
+ * State kept under a name until it is set to undefined, or until the user leaves while it `isUntouched`.
+ * The third element reads the latest state, for work that ends after later renders.
+ */
 export function useUnsaved<T>(
   name: string,
   isUntouched: (value: T) => boolean = () => false,
-): readonly [T | undefined, (next: T | undefined) => void] {
+): readonly [T | undefined, (next: T | undefined) => void, () => T | undefined] {
   const [, show] = useState<unknown>(undefined);
   const set = (next: T | undefined): void => {
     if (next === undefined) all.delete(name);
@@ -76,5 +79,6 @@ export function useUnsaved<T>(
     set(next);
     show({});
   };
-  return [all.get(name)?.value as T | undefined, keep];
+  const latest = (): T | undefined => all.get(name)?.value as T | undefined;
+  return [latest(), keep, latest];
 }

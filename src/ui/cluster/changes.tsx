@@ -4,6 +4,7 @@ import type { BeforeAndAfter, ClusterView, PlanView } from '../../admin/api.ts';
 import type { ClusterChange } from '../../client/cluster-admin.ts';
 import { changesNamed } from '../../client/named-changes.ts';
 import { request, sendJson, sentence } from '../api.ts';
+import { DestructiveButton } from '../destructive-button.tsx';
 import { bytes, count, percent } from '../format.ts';
 import { Form, Missing, Outcome, Section, Select } from '../shared.tsx';
 import { type Action, useAction, usePoll } from '../use-poll.ts';
@@ -41,15 +42,14 @@ export function Changes({ cluster, refresh }: ChangesProps): VNode {
             <li key={JSON.stringify(change)}>
               <span>{wordsFor(change)}</span>
               {mayChange && (
-                <button
-                  type="button"
+                <DestructiveButton
                   class="quiet"
                   disabled={action.isBusy}
                   aria-label={`Drop: ${wordsFor(change)}`}
                   onClick={() => run(() => sendJson('POST', '/v1/cluster/discard', change))}
                 >
                   Drop
-                </button>
+                </DestructiveButton>
               )}
             </li>
           ))}
@@ -145,22 +145,20 @@ function Plan({ plan, action, run }: PlanProps): VNode {
         </label>
       )}
       <div class="row">
-        <button
-          type="button"
+        <DestructiveButton
           class="main"
           disabled={action.isBusy || isPrevented || isEmpty || (costsQuorum && !isLossAccepted)}
           onClick={apply}
         >
           Apply
-        </button>
+        </DestructiveButton>
         {changes.length > 0 && (
-          <button
-            type="button"
+          <DestructiveButton
             disabled={action.isBusy}
             onClick={() => run(() => request('/v1/cluster/plan', { method: 'DELETE' }))}
           >
             Drop all
-          </button>
+          </DestructiveButton>
         )}
       </div>
     </div>

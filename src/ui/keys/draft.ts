@@ -25,6 +25,30 @@ export function fieldsOf({ contentType, value, valueBase64, meta, expires, ttl }
   return { contentType, value, valueBase64, meta, ...expiry };
 }
 
+/**
+ * The draft, which was made from the versions `before`, for replacing the `present` ones. If their expiry has changed,
+ * the old one would end the key early or late. Without a value there is none to keep: the old one may have passed.
+ */
+export function withPresentExpiry<D extends Draft>(
+  draft: D,
+  before: readonly Version[],
+  present: readonly Version[],
+): D {
+  if (haveSameExpiries(before, present)) return draft;
+  return { ...draft, expires: present.length === 0 ? undefined : latestExpiry(present) };
+}
+
+export function haveSameExpiries(some: readonly Version[], others: readonly Version[]): boolean {
+  return some.length === others.length && some.every(({ expires }, i) => expires === others[i]?.expires);
+}
+
+/** Whether the key has just the draft's content, so that writing the draft loses nothing. */
+export function isHeldBy(versions: readonly Version[], draft: Draft): boolean {
+  const contentOf = ({ contentType, value, valueBase64, meta }: Draft | Version): string =>
+    JSON.stringify([contentType, value, valueBase64, Object.entries(meta).sort()]);
+  return versions.length > 0 && versions.every((version) => contentOf(version) === contentOf(draft));
+}
+
 export interface Edited extends Draft {
   /** The original JSON if it was on a single line. It is indented for editing, and then formatted as before. */
   readonly line?: string | undefined;

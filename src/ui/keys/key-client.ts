@@ -1,19 +1,20 @@
-/** Optimistic concurrency control for one key. Uses batches, whose responses have all properties of a value. */
+/** Reads one key, and follows its changes. Uses batches, whose responses have all properties of a value. */
 
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
 import { parseExact } from '../../core/text/exact-json.ts';
-import type { CrdtType } from '../../core/versions/version.ts';
 import { Problem, request, sendJson, Unreachable } from '../api.ts';
-import { type Draft, draftOf, EMPTY, fieldsOf } from './draft.ts';
-import type { Operation, Version } from './value-text.ts';
+import { draftOf, EMPTY, fieldsOf, haveSameExpiries } from './draft.ts';
+import type { Version } from './value-text.ts';
 
 export interface Seen {
   readonly versions: readonly Version[];
   readonly context?: string;
   readonly etag?: string;
+  /** The description of a Redis collection that is too large to read. It has an ETag, but no versions. */
+  readonly tooLarge?: string;
 }
 
-interface Result extends Partial<Version>, Omit<Seen, 'versions'> {
+interface Result extends Partial<Version>, Pick<Seen, 'context' | 'etag'> {
   readonly status: number;
   readonly siblings?: readonly Version[];
   readonly error?: { readonly code: string; readonly detail: string };
@@ -25,29 +26,16 @@ export async function readKey(bucket: string, key: string, query = ''): Promise<
   return seenIn(await operate(bucket, { op: 'get', key }, [404], query));
 }
 
-/**
- * Replaces `seen` by the draft, or deletes it without one. If others have changed the key since, nothing is written,
- * and the current state is returned. A change between the two requests becomes a sibling, or makes the write fail in a
- * linearizable bucket; it is lost only with last write wins. `name`: the idempotency key, for retries.
- */
-export async function change(
-  { bucket, key }: Address,
-  seen: Seen,
-  draft: Draft | undefined,
-  name: string,
-): Promise<Seen | undefined> {
-  // With a quorum, since reads from a single replica may miss the latest write.
-  const current = await readKey(bucket, key, '?r=quorum');
-  if (!areSame(current.versions, seen.versions)) return isDone(current, draft) ? undefined : current;
-  const item = {
-    op: draft === undefined ? 'delete' : 'put',
-    key,
-    idempotencyKey: name,
-    ...(draft !== undefined && fieldsOf(draft)),
-    ...conditionOf(current),
-  };
-  const result = await operate(bucket, item, [412]);
-  return result.status === 412 ? readKey(bucket, key) : undefined;
+/** Like {@link readKey}, but a collection that is too large is described. */
+export async function inspectKey({ bucket, key }: Address, query = ''): Promise<Seen> {
+  try {
+    return await readKey(bucket, key, query);
+  } catch (error) {
+    if (!(error instanceof Problem && error.code === 'value-too-large')) throw error;
+    const path = `/v1/collections/${encodeURIComponent(bucket)}/${encodeURIComponent(key)}`;
+    const { headers } = await request(path, { method: 'HEAD' });
+    return { versions: [], etag: headers.get('ETag') ?? '', tooLarge: error.message };
+  }
 }
 
 export interface Address {
@@ -70,59 +58,51 @@ export async function writeAgain({ bucket, key }: Address, query: string, r?: nu
   return (await operate(bucket, item, [], `?${query}&explain=true`)).explain;
 }
 
-/**
- * Applies an operation to a CRDT, and keeps its expiry time. Concurrent changes are merged: elements that `seen` does
- * not contain are not removed. `check` may reject by throwing, based on the state just before.
- */
-export async function update(
-  { bucket, key }: Address,
-  type: CrdtType,
-  operation: Operation,
-  seen: Seen,
-  check: (current: Operation) => void = () => undefined,
-): Promise<void> {
-  const { versions } = await readKey(bucket, key, '?r=quorum');
-  const current = versions.find((one) => one.type === type);
-  if (current === undefined && seen.versions.length > 0)
-    throw new Error('Meanwhile it has expired, or somebody else has deleted it. Nothing was changed.');
-  check(current?.operation ?? {});
-  const { context } = seen;
-  const item = { op: 'update', key, type, operation, idempotencyKey: newName(), ...(context && { context }) };
-  await operate(bucket, { ...item, ...(current && { expires: current.expires ?? 'never' }) }, []);
-}
-
 /** `crypto.randomUUID` exists only in a secure context: over HTTPS, or from this machine. */
 export function newName(): string {
   return Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, '0')).join('');
 }
 
 /** Linearizable buckets use ETags (compare-and-set), and have no contexts. */
-function conditionOf({ context, etag }: Seen): object {
+export function conditionOf({ context, etag }: Seen): object {
   if (context !== undefined) return { context };
   return etag === undefined ? { ifNoneMatch: '*' } : { ifMatch: etag };
 }
 
-/** Whether an earlier attempt has succeeded, but its response was lost. */
-function isDone({ versions }: Seen, draft: Draft | undefined): boolean {
-  const [only] = versions;
-  if (draft === undefined) return only === undefined;
-  return versions.length === 1 && only?.value === draft.value && only?.valueBase64 === draft.valueBase64;
+/**
+ * Compares values, because contexts differ between reads of the same value: they also cover deleted ones. A new expiry
+ * does not make it another value.
+ */
+export function isSameValue(one: Seen, other: Seen): boolean {
+  const nameOf = ({ versions, tooLarge, etag }: Seen): string =>
+    JSON.stringify(
+      tooLarge === undefined
+        ? versions.map(({ lastModified, value, valueBase64 }) => [lastModified, value, valueBase64])
+        : etag,
+    );
+  return nameOf(one) === nameOf(other);
 }
 
-/** Compares values, because contexts differ between reads of the same value: they also cover deleted ones. */
-export function areSame(some: readonly Version[], others: readonly Version[]): boolean {
-  const namesOf = (versions: readonly Version[]): string =>
-    versions.map(({ lastModified, value, valueBase64 }) => JSON.stringify([lastModified, value, valueBase64])).join();
-  return namesOf(some) === namesOf(others);
-}
-
-async function operate(bucket: string, item: object, expected: readonly number[], query = ''): Promise<Result> {
-  const response = await sendJson('POST', `/v1/batch/${encodeURIComponent(bucket)}${query}`, { items: [item] });
+/** Sends a batch of one item. Statuses in `expected` are not errors. */
+export async function operate(bucket: string, item: object, expected: readonly number[], query = ''): Promise<Result> {
+  const path = `/v1/batch/${encodeURIComponent(bucket)}${query}`;
+  const response = await sendJson('POST', path, { items: [item] }).catch((error: unknown) => {
+    throw error instanceof Problem ? new Problem(error.status, error.code, labelled(error), error.document) : error;
+  });
   const { items } = parseExact(await response.text()) as { readonly items: readonly [Result] };
   const [result] = items;
   if (result.status < 400 || expected.includes(result.status)) return result;
   const { status, error } = result;
   throw new Problem(status, error?.code ?? '', error?.detail ?? `status ${status}`, { ...result, ...error });
+}
+
+const LABELS: Readonly<Record<string, string>> = { ttl: 'Expires after', contentType: 'Content type' };
+
+/** The node names a field of the batch, such as `items.0.ttl`. The user knows its label, if it has one. */
+function labelled({ message }: Problem): string {
+  return message.replace(/^items\.0(?:\.(\w+).*?)?: /s, (_, field = '') =>
+    field in LABELS ? `${LABELS[field]}: ` : '',
+  );
 }
 
 function seenIn({ status, siblings, context, etag, ...version }: Result): Seen {
@@ -147,6 +127,8 @@ export interface KeyState {
 const SECOND_READ_MS = 1000;
 /** The polling interval if the node has no change feed, or the key has no quorum. */
 const POLL_MS = 4000;
+/** The polling interval while the key has a quorum. */
+const CHECK_MS = 10_000;
 /** A change feed sends a line at least every 10 s. */
 const SILENT_MS = 15_000;
 const TIMER_MS_MAX = 2 ** 31 - 1;
@@ -160,7 +142,7 @@ export function useKey({ bucket, key }: Address): KeyState {
   const outdatedRead = useRef(0);
   const read = useCallback(async () => {
     const readId = ++latestRead.current;
-    const [found, failed] = await readKey(bucket, key).then(
+    const [found, failed] = await inspectKey({ bucket, key }).then(
       (found) => [found, undefined] as const,
       (error: unknown) => [undefined, error] as const,
     );
@@ -179,10 +161,9 @@ export function useKey({ bucket, key }: Address): KeyState {
     };
   }, [bucket, key, read]);
   useEffect(() => {
-    if (!lacksQuorum(error)) return;
-    // The change feed may stay open through an outage, and does not report the return of the quorum.
-    const timer = setTimeout(() => document.hidden || read(), POLL_MS);
-    return () => clearTimeout(timer);
+    // The change feed may stay open through an outage, and reports neither the loss of the quorum nor its return.
+    const timer = setInterval(() => document.hidden || read(), lacksQuorum(error) ? POLL_MS : CHECK_MS);
+    return () => clearInterval(timer);
   }, [error, read]);
   const ends = seen?.versions.flatMap(({ expires }) => (expires === undefined ? [] : Date.parse(expires))) ?? [];
   const endMs = Math.min(...ends);
@@ -201,7 +182,10 @@ export function useKey({ bucket, key }: Address): KeyState {
 
 /** Contexts grow even if the value does not change. The later one would be correct, but would cause a render. */
 const isUnchanged = (before: Seen, found: Seen): boolean =>
-  before.versions.length > 0 && before.etag === found.etag && areSame(before.versions, found.versions);
+  before.versions.length > 0 &&
+  before.etag === found.etag &&
+  isSameValue(before, found) &&
+  haveSameExpiries(before.versions, found.versions);
 
 /** Reads whenever the key has changed, and after each interruption of the change feed. Ends with the signal. */
 async function follow(address: Address, read: () => Promise<void>, signal: AbortSignal): Promise<void> {

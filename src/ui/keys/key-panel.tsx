@@ -1,18 +1,30 @@
 import type { ComponentChildren, VNode } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useRef, useState } from 'preact/hooks';
 import type { KeyPlacement } from '../../admin/api.ts';
 import { formatList } from '../../core/lists.ts';
+import { sentence } from '../api.ts';
 import { count, moment, since } from '../format.ts';
 import { Name } from '../name.tsx';
 import { mayWrite, rights } from '../rights.ts';
-import { hrefTo } from '../route.ts';
-import { Missing, Outcome, Select, takeFocus } from '../shared.tsx';
+import { hrefTo, route } from '../route.ts';
+import { Missing, Select } from '../shared.tsx';
 import { useSignal } from '../signal.ts';
 import { useUnsaved } from '../unsaved.ts';
-import { useAction, usePoll } from '../use-poll.ts';
-import { CrdtValue, type CrdtValueProps, DATA_TYPES, isDataType } from './crdt-value.tsx';
-import { type Draft, draftOf, type Edited, EMPTY, editedFrom } from './draft.ts';
-import { type Address, areSame, change, lacksQuorum, newName, type Seen, useKey } from './key-client.ts';
+import { usePoll } from '../use-poll.ts';
+import { CrdtValue, DATA_TYPES, isDataType } from './crdt-value.tsx';
+import { Deletion } from './deletion.tsx';
+import {
+  type Draft,
+  draftOf,
+  type Edited,
+  EMPTY,
+  editedFrom,
+  isHeldBy,
+  storedFrom,
+  withPresentExpiry,
+} from './draft.ts';
+import { type Address, isSameValue, lacksQuorum, type Seen, useKey } from './key-client.ts';
+import { exists, KeyWriter } from './key-writer.ts';
 import { Merge } from './merge.tsx';
 import { StaleReadNotice, useStaleRead } from './stale-read.tsx';
 import { ValueForm } from './value-form.tsx';
@@ -39,39 +51,59 @@ function isUntouched({ seen: { versions }, draft, mine }: Work): boolean {
   return JSON.stringify(draft) === JSON.stringify(only === undefined ? EMPTY : editedFrom(draftOf(only)));
 }
 
+/** The work, with the expiry that others have given to the value since the edit began. */
+function updated(work: Work, latest: Seen | undefined): Work {
+  if (latest === undefined || !isSameValue(work.seen, latest)) return work;
+  const [before, present] = [work.seen.versions, latest.versions];
+  const mine = work.mine && withPresentExpiry(work.mine, before, present);
+  return { seen: latest, draft: withPresentExpiry(work.draft, before, present), mine };
+}
+
 export function KeyPanel({ address, changed }: KeyPanelProps): VNode {
   const { bucket, key } = address;
+  const prefix = useSignal(route).given.get('prefix') ?? undefined;
   const { seen: latest, error, read, forget } = useKey(address);
+  const [writer] = useState(() => new KeyWriter(address));
   const stale = useStaleRead(address, error);
   const isStale = stale.seen !== undefined;
   const seen = stale.seen ?? latest;
   const isWritable = mayWrite(useSignal(rights), bucket, key) && !isStale;
   const [unsaved, keep] = useUnsaved<Work>(JSON.stringify(address), isUntouched);
   // An unsaved edit is kept, and continues when the quorum is back.
-  const work = isStale ? undefined : unsaved;
+  const work = isStale ? undefined : unsaved && updated(unsaved, latest);
   const isEditing = work !== undefined && seen !== undefined;
   const end = (): void => keep(undefined);
   const reread = async (): Promise<void> => {
     await read();
     changed();
   };
-  /** Replaces only the state that the user saw when the edit began, and nothing newer. */
-  const write = async (draft: Draft | undefined, name: string): Promise<void> => {
-    const replaced = work?.seen ?? seen;
-    if (replaced === undefined) return;
-    const found = await change(address, replaced, draft, name);
+  const change = async (replaced: Seen, draft: Draft | undefined): Promise<Seen | undefined> => {
+    const found = await writer.change(replaced, draft);
     if (found === undefined) {
       end();
       forget();
-      return reread();
     }
-    if (draft === undefined) {
-      await read();
-      throw new Error('Somebody else has changed it. Nothing was deleted: look at it again.');
-    }
-    // If the value has expired meanwhile, its expiry time is dropped. Otherwise the new value would expire immediately.
-    const mine = found.versions.length === 0 ? { ...draft, expires: undefined } : draft;
+    await reread();
+    return found;
+  };
+  /** Replaces only the state that the user saw when the edit began, and nothing newer. */
+  const write = async (draft: Draft): Promise<void> => {
+    const replaced = work?.seen ?? seen;
+    if (replaced === undefined) return;
+    const found = await change(replaced, draft);
+    if (found === undefined) return;
+    if (found.tooLarge !== undefined)
+      throw new Error('Somebody else has changed it, and it is too large to show now. Nothing was written.');
+    const mine = withPresentExpiry(draft, replaced.versions, found.versions);
     keep({ seen: found, mine, draft: editedFrom(mine) });
+  };
+  const [kind, setKind] = useState('value');
+  /** The value that was typed before a data type was chosen. It is no edit of that data type. */
+  const setAside = useRef<Work | undefined>(undefined);
+  const choose = (next: string): void => {
+    if (kind === 'value') setAside.current = work;
+    keep(next === 'value' ? setAside.current : undefined);
+    setKind(next);
   };
   const body = (): ComponentChildren => {
     if (seen === undefined) return null;
@@ -92,31 +124,45 @@ export function KeyPanel({ address, changed }: KeyPanelProps): VNode {
           cancel={cancel}
         />
       );
-    const isLate = work !== undefined && !areSame(work.seen.versions, seen.versions);
+    const isLate = work !== undefined && !isSameValue(work.seen, seen);
     if (work !== undefined && (versions.length > 0 || isLate))
       return (
         <>
-          {isLate && <p class="trouble">Somebody else has changed it meanwhile. Save to see both values.</p>}
+          {isLate && !isHeldBy(seen.versions, storedFrom(work.draft)) && (
+            <p class="trouble">Somebody else has changed it meanwhile. Save to see both values.</p>
+          )}
           <ValueForm draft={work.draft} edit={edit} verb="Save" write={write} cancel={end} />
         </>
       );
-    if (only === undefined)
+    if (seen.tooLarge !== undefined) return <p>{sentence(seen.tooLarge)}</p>;
+    if (only === undefined || only.type !== undefined) {
+      const isOffered = only === undefined && isWritable;
+      const type = only?.type ?? (isOffered && isDataType(kind) ? kind : undefined);
+      // One editor before and after the first operation, so that it keeps the focus and the operations that wait.
       return (
         <>
-          <p>{isStale ? 'That node has no value for this key.' : 'This key does not exist.'}</p>
-          {isWritable && (
-            <Creation address={address} seen={seen} changed={reread}>
-              <ValueForm draft={work?.draft ?? EMPTY} edit={edit} verb="Create it" write={write} cancel={cancel} />
-            </Creation>
+          {only === undefined && <p>{isStale ? 'That node has no value for this key.' : 'This key does not exist.'}</p>}
+          {isOffered && (
+            <div class="row">
+              <Select label="Create a" value={kind} options={['value', ...DATA_TYPES]} onChoose={choose} />
+            </div>
+          )}
+          {isOffered && type === undefined && (
+            <ValueForm draft={work?.draft ?? EMPTY} edit={edit} verb="Create it" write={write} cancel={cancel} />
+          )}
+          {type !== undefined && (
+            <fieldset key={type} disabled={!isWritable}>
+              <CrdtValue
+                address={address}
+                writer={writer}
+                type={type}
+                made={only?.operation ?? {}}
+                seen={seen}
+                changed={only === undefined ? reread : read}
+              />
+            </fieldset>
           )}
         </>
-      );
-    if (only.type !== undefined) {
-      const { type, operation: made = {} } = only;
-      return (
-        <fieldset disabled={!isWritable}>
-          <CrdtValue address={address} type={type} made={made} seen={seen} changed={read} />
-        </fieldset>
       );
     }
     return <ValueView name={key} version={only} />;
@@ -124,7 +170,7 @@ export function KeyPanel({ address, changed }: KeyPanelProps): VNode {
   const only = seen?.versions.length === 1 ? seen.versions[0] : undefined;
   return (
     <section class="key" aria-label="Key">
-      <a class="back" href={hrefTo('keys', { bucket })}>
+      <a class="back" href={hrefTo('keys', { bucket, prefix })}>
         {bucket}
       </a>
       <h2 class="mono">
@@ -144,54 +190,20 @@ export function KeyPanel({ address, changed }: KeyPanelProps): VNode {
             Read again
           </button>
           {only?.type !== undefined && <Download name={key} version={only} />}
-          {isWritable && seen !== undefined && seen.versions.length > 0 && (
-            <Deletion remove={() => write(undefined, newName())} />
+          {isWritable && seen !== undefined && exists(seen) && (
+            <Deletion seen={seen} remove={(asked) => change(asked, undefined)} />
           )}
         </div>
       )}
       <Missing error={error} />
+      {error !== undefined && latest !== undefined && !isStale && (
+        <p class="notice" role="status">
+          <b>Possibly stale:</b> the key cannot be read at present. This is from the last read that succeeded.
+        </p>
+      )}
       {(isStale || (lacksQuorum(error) && !isEditing)) && <StaleReadNotice bucket={bucket} stale={stale} />}
       {body()}
     </section>
-  );
-}
-
-interface CreationProps extends Pick<CrdtValueProps, 'address' | 'seen' | 'changed'> {
-  readonly children: ComponentChildren;
-}
-
-function Creation({ children, ...place }: CreationProps): VNode {
-  const [kind, setKind] = useState('value');
-  return (
-    <>
-      <div class="row">
-        <Select label="Create a" value={kind} options={['value', ...DATA_TYPES]} onChoose={setKind} />
-      </div>
-      {isDataType(kind) ? <CrdtValue key={kind} {...place} type={kind} made={{}} /> : children}
-    </>
-  );
-}
-
-/** Deletes on the second click, and only the state at the first one: the displayed value may change meanwhile. */
-function Deletion({ remove }: { readonly remove: () => Promise<void> }): VNode {
-  const [asked, setAsked] = useState<{ readonly remove: () => Promise<void> } | undefined>(undefined);
-  const { isBusy, error, run } = useAction();
-  if (asked === undefined)
-    return (
-      <button type="button" onClick={() => setAsked({ remove })}>
-        Delete
-      </button>
-    );
-  return (
-    <>
-      <button type="button" class="danger" disabled={isBusy} onClick={() => run(asked.remove)}>
-        Delete what you see
-      </button>
-      <button type="button" ref={takeFocus} onClick={() => setAsked(undefined)}>
-        Keep it
-      </button>
-      <Outcome error={error} />
-    </>
   );
 }
 

@@ -7,7 +7,7 @@ import { propertyWords } from '../format.ts';
 import { Name } from '../name.tsx';
 import { useOneStop } from '../one-stop.ts';
 import { namedBuckets, rights } from '../rights.ts';
-import { go, hrefTo, route } from '../route.ts';
+import { go, hrefTo, replaceRoute, route } from '../route.ts';
 import { Form, Missing, Section, Text } from '../shared.tsx';
 import { useSignal } from '../signal.ts';
 import { type Polled, usePoll } from '../use-poll.ts';
@@ -95,7 +95,7 @@ export interface KeyListProps {
 }
 
 function KeyList({ bucket, chosen, changes }: KeyListProps): VNode {
-  const [prefix, setPrefix] = useState(route.value.given.get('prefix') ?? '');
+  const prefix = useSignal(route).given.get('prefix') ?? '';
   const [wanted, setWanted] = useState(PAGE_KEYS);
   const [name, setName] = useState('');
   const stops = useOneStop<HTMLUListElement>();
@@ -107,7 +107,20 @@ function KeyList({ bucket, chosen, changes }: KeyListProps): VNode {
   const latest = useRef<Page | undefined>(undefined);
   latest.current = data ?? latest.current;
   const page = latest.current;
-  const link = (key: string): string => hrefTo('keys', { bucket, prefix: prefix === '' ? undefined : prefix, key });
+  const link = (key: string | undefined, start = prefix): string =>
+    hrefTo('keys', { bucket, prefix: start === '' ? undefined : start, key });
+  // The list scrolls within its box, so further keys would be added out of sight.
+  const firstAdded = useRef<number | undefined>(undefined);
+  useEffect(() => {
+    if (data === undefined || firstAdded.current === undefined) return;
+    const [list, item] = [stops.current, stops.current?.children[firstAdded.current]];
+    if (list && item) list.scrollTop += item.getBoundingClientRect().top - list.getBoundingClientRect().top;
+    firstAdded.current = undefined;
+  }, [data]);
+  const showMore = (shown: number): void => {
+    firstAdded.current = shown;
+    setWanted(shown + PAGE_KEYS);
+  };
   return (
     <section class="list" aria-label="Keys">
       <h2>
@@ -116,7 +129,7 @@ function KeyList({ bucket, chosen, changes }: KeyListProps): VNode {
         </a>
         <span>{bucket}</span>
       </h2>
-      <Text label="Keys that begin with" value={prefix} onInput={setPrefix} />
+      <Text label="Keys that begin with" value={prefix} onInput={(next) => replaceRoute(link(chosen, next))} />
       <Missing error={error} />
       {page !== undefined && (
         <>
@@ -135,7 +148,7 @@ function KeyList({ bucket, chosen, changes }: KeyListProps): VNode {
             <p class="trouble">Recent writes may be missing: too few owners answered.</p>
           )}
           {page.cursor !== null && (
-            <button type="button" onClick={() => setWanted(page.keys.length + PAGE_KEYS)}>
+            <button type="button" onClick={() => showMore(page.keys.length)}>
               Show more keys
             </button>
           )}

@@ -97,6 +97,7 @@ export function Merge({ name, versions, draft, isWritable, mine, edit, write, ca
             edit={edit}
             verb="Replace them"
             isReady={draft !== undefined}
+            isGuarded
             write={write}
             cancel={cancel}
           />

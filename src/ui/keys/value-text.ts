@@ -128,6 +128,28 @@ export function valueOfField(text: string, current?: unknown): unknown {
   return isJson(text) && !isKeptAsText(text, current) ? parseExact(text) : text;
 }
 
+export interface FieldReadings {
+  /** The text as a value of the type that the field has, if it is one. */
+  readonly kept?: { readonly value: unknown };
+  /** The value of another type that it can be read as. */
+  readonly converted?: { readonly value: unknown };
+}
+
+/** `current`: the value that the text replaces. */
+export function readingsOfField(text: string, current: unknown): FieldReadings {
+  const value = valueOfField(text, current);
+  if (typeOfField(value) === typeOfField(current)) return { kept: { value } };
+  return { converted: { value }, ...(typeof current === 'string' && { kept: { value: text } }) };
+}
+
+export function typeOfField(value: unknown): string {
+  if (value === null) return 'null';
+  if (typeof value === 'string') return 'text';
+  if (typeof value === 'boolean') return 'a boolean';
+  if (typeof value === 'number' || value instanceof ExactNumber) return 'a number';
+  return Array.isArray(value) ? 'an array' : 'an object';
+}
+
 /** A long number by itself is usually an id, which readers would round. It is a number only if it replaces another. */
 export function isKeptAsText(text: string, current?: unknown): boolean {
   return isJson(text) && isLongNumber(parseExact(text)) && !isLongNumber(current);

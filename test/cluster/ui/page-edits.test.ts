@@ -3,6 +3,7 @@ import type { Browser, Dialog, Locator, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Firefox, hasBrowser, hasFirefox, launchBrowser } from '../../support/browser.ts';
 import { eventually } from '../../support/eventually.ts';
+import { PoorNetwork } from '../../support/poor-network.ts';
 import { headerOf, jsonOf, send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
@@ -17,6 +18,7 @@ describe('edits in the page', () => {
   let cluster: RealCluster;
   let browser: Browser | undefined;
   let page: Page;
+  let network: PoorNetwork;
   beforeAll(async () => {
     cluster = await RealCluster.create({ nodes: 1 });
     await cluster.start();
@@ -24,6 +26,7 @@ describe('edits in the page', () => {
     browser = await launchBrowser();
     page = await browser.newPage();
     page.setDefaultTimeout(PATIENCE_MS);
+    network = await PoorNetwork.of(page);
   });
   afterAll(async () => {
     await browser?.close();
@@ -39,6 +42,11 @@ describe('edits in the page', () => {
     const open = (key: string) => page.goto(`${cluster.url('n1')}/ui/#/keys?bucket=${bucket}&key=${key}`);
     const button = (name: string): Locator => page.getByRole('button', { name, exact: true });
     const value = (): Locator => page.getByLabel('Value', { exact: true });
+    const saveAtSecondAttempt = async (): Promise<void> => {
+      await network.loseResponseTo(() => button('Save').click());
+      await page.getByText('may have been applied').waitFor();
+      await button('Save').click();
+    };
 
     it('keep the moment at which a value expires, its metadata and its line ends', async () => {
       const headers = { 'Content-Type': 'text/plain', 'Quorate-Meta-By': 'ann' };
@@ -47,7 +55,7 @@ describe('edits in the page', () => {
       await open('text');
       await button('Edit').click();
       await value().fill('a\nb!\nc');
-      await button('Save').click();
+      await saveAtSecondAttempt();
       await button('Edit').waitFor();
       const after = await ask(`/v1/kv/${bucket}/text`);
       expect(after.body.toString()).toBe('a\r\nb!\nc');
@@ -80,7 +88,7 @@ describe('edits in the page', () => {
       const field = page.getByLabel('Value of the field');
       expect(await field.inputValue()).toBe('98765432109876.5432');
       await field.fill('98765432109876.5430');
-      await button('Save').click();
+      await saveAtSecondAttempt();
       await button('Save').waitFor({ state: 'detached' });
       expect(await stored(`${bucket}/sums`)).toBe('{"sum":98765432109876.5430}');
     });
@@ -137,7 +145,7 @@ describe('edits in the page', () => {
       await button('Continue editing').click();
       expect(await stored(`${bucket}/json`)).toBe('{"id":12345678901234567890,"a":1}');
       await value().fill('{\n  "id": 12345678901234567890,\n  "a": 2\n}');
-      await button('Save').click();
+      await saveAtSecondAttempt();
       await button('Edit').waitFor();
       expect(await stored(`${bucket}/json`)).toBe('{"id":12345678901234567890,"a":2}');
     });

@@ -58,6 +58,20 @@ describe.skipIf(!hasBrowser)('the page in an outage', () => {
     expect(await mark().count()).toBe(0);
   });
 
+  it('marks an open key as stale while it has no quorum', async () => {
+    await open('keys?bucket=carts&key=visits');
+    await page.locator('output').waitFor();
+    // The reads that follow the start of the change feed.
+    await page.waitForTimeout(3000);
+    for (const id of OTHERS) cluster.freeze(id);
+    try {
+      await mark().waitFor();
+    } finally {
+      for (const id of OTHERS) cluster.thaw(id);
+    }
+    await mark().waitFor({ state: 'detached' });
+  });
+
   describe('with two nodes killed', () => {
     beforeAll(async () => {
       await open('keys?bucket=carts&key=ann');
