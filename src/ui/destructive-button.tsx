@@ -1,5 +1,5 @@
 import type { ComponentChildren, VNode } from 'preact';
-import { useRef, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 
 export interface DestructiveButtonProps {
   readonly type?: 'button' | 'submit';
@@ -18,28 +18,28 @@ const NOTICE_MS = 1000;
  * target of the click, and says so instead. A mere delay would not do: it cannot know when the user has looked.
  */
 export function DestructiveButton({ type = 'button', onClick, children, ...rest }: DestructiveButtonProps): VNode {
-  const [isWarning, setWarning] = useState(false);
-  const refusedMs = useRef(0);
+  const [refused, setRefused] = useState<MouseEvent | undefined>(undefined);
   const click = (event: MouseEvent): void => {
+    // The second half of a double click: what the first one has caused was not seen yet.
+    if (event.detail > 1) return event.preventDefault();
     const isByKeyboard = event.detail === 0;
-    const isWarned = isWarning && event.timeStamp - refusedMs.current > NOTICE_MS;
+    const isWarned = refused !== undefined && event.timeStamp - refused.timeStamp > NOTICE_MS;
     const isMeant = isByKeyboard || aimedAt === event.currentTarget || isWarned;
-    setWarning(!isMeant);
-    if (isMeant) return onClick?.();
-    refusedMs.current = event.timeStamp;
-    event.preventDefault();
+    setRefused(isMeant ? undefined : event);
+    if (isMeant) onClick?.();
+    else event.preventDefault();
   };
   return (
     <button
       {...rest}
       type={type}
       onClick={click}
-      onPointerLeave={({ pointerType }) => pointerType === 'touch' || setWarning(false)}
-      onBlur={() => setWarning(false)}
+      onPointerLeave={({ pointerType }) => pointerType === 'touch' || setRefused(undefined)}
+      onBlur={() => setRefused(undefined)}
     >
       {children}
-      {isWarning && (
-        <span class="moved" role="status">
+      {refused !== undefined && (
+        <span class="moved" role="status" style={{ '--x': `${refused.clientX}px`, '--y': `${refused.clientY}px` }}>
           This button has moved under the pointer. Click again if you mean it.
         </span>
       )}

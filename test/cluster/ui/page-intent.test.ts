@@ -241,6 +241,11 @@ describe.skipIf(!hasBrowser)('the Keys view', () => {
     await button('Delete what you see').click();
     await page.getByText('Nothing was deleted').waitFor();
     expect(await page.locator('pre').textContent()).toBe('"new"');
+    // The second half of a double click.
+    await page.mouse.down({ clickCount: 2 });
+    await page.mouse.up({ clickCount: 2 });
+    await network.idle();
+    expect(await stored('changed')).toBe('"new"');
     await button('Delete what you see').click();
     await page.getByText('This key does not exist.').waitFor();
   });
