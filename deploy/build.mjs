@@ -6,6 +6,7 @@ import {
   chmodSync,
   cpSync,
   existsSync,
+  mkdirSync,
   readdirSync,
   readFileSync,
   rmSync,
@@ -20,6 +21,11 @@ const INPUTS = ['src', 'bench', 'test', 'deploy/build.mjs', 'tsconfig.json', 'pa
 const RESULTS = join('bench', 'results');
 /** Has the fingerprint of the inputs. It is written last, so an interrupted build is repeated. */
 const STAMP = 'dist/fingerprint';
+/** Jest's environment jsdom removes these globals of Node, or replaces them by those of a browser. */
+const COMMON_JS_BANNER = `'use strict';
+const { clearTimeout, setImmediate, setTimeout } = require('node:timers');
+const { TextDecoder } = require('node:util');
+const moduleUrl = require('node:url').pathToFileURL(__filename).href;`;
 
 // In a clone, each `npx quorate` runs the script `prepare`. That must not replace the files of running nodes.
 const isNpx = process.env.npm_command === 'exec' && process.env.npm_lifecycle_event === 'prepare';
@@ -70,7 +76,7 @@ function copyLua() {
  */
 async function convertToCommonJs() {
   const entries = Object.values(JSON.parse(readFileSync('package.json', 'utf8')).exports);
-  await build({
+  const { outputFiles } = await build({
     entryPoints: withImports(
       entries.map((entry) => entry.default),
       '.js',
@@ -82,8 +88,14 @@ async function convertToCommonJs() {
     target: 'node20',
     supported: { 'dynamic-import': false },
     define: { 'import.meta.url': 'moduleUrl' },
-    banner: { js: `'use strict';\nconst moduleUrl = require('node:url').pathToFileURL(__filename).href;` },
+    banner: { js: COMMON_JS_BANNER },
+    write: false,
   });
+  for (const { path, text } of outputFiles) {
+    mkdirSync(dirname(path), { recursive: true });
+    // With jsdom, Jest would choose the build for browsers, which is an ES module.
+    writeFileSync(path, text.replace('require("msgpackr")', 'require("msgpackr/index-no-eval")'));
+  }
   for (const path of withImports(
     entries.map(({ types }) => types),
     '.d.ts',

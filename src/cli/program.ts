@@ -1,6 +1,7 @@
 import { Command, CommanderError, Option } from 'commander';
 import { ClientError, hasCode } from '../client/client-error.ts';
 import { FatalError } from '../platform/contracts/errors.ts';
+import { rejectPlugNPlay } from '../platform/system/plug-n-play.ts';
 import { addApi } from './admin/api-command.ts';
 import { addBucket } from './admin/bucket-command.ts';
 import { addBuckets } from './admin/buckets-command.ts';
@@ -52,12 +53,17 @@ export async function runCli(args: readonly string[], deps: CliDeps): Promise<nu
   }
 }
 
+const STORING_COMMANDS = ['start', 'init', 'backup', 'restore', 'recover', 'bench'];
+
 export function allCommands({ runNode, version }: CliDeps, exitWith: ExitWith): Command {
   const program = new Command('quorate')
     .description('A leaderless, replicated key-value store.')
     .version(version)
     .exitOverride()
-    .configureOutput({ outputError: (text, write) => write(`quorate: ${oneLine(text)}\n`) });
+    .configureOutput({ outputError: (text, write) => write(`quorate: ${oneLine(text)}\n`) })
+    .hook('preAction', (_, command) => {
+      if (STORING_COMMANDS.includes(command.name()) || 'output' in command.opts()) rejectPlugNPlay();
+    });
   program.commandsGroup('Getting started:').helpCommand(true);
   addStart(program, runNode, exitWith);
   addStatus(program, exitWith);

@@ -30,6 +30,8 @@ export interface LocalClusterOptions {
   readonly folder?: string | undefined;
   /** An address of this machine at which the nodes reach each other, although they listen at 127.0.0.1. */
   readonly reachedAt?: string;
+  /** Default: the nodes are in three zones. With four or five, one is alone in its zone, and so owns every key. */
+  readonly hasZones?: boolean;
   /** Puts something in front of each RPC port of a node there, before the node starts. */
   readonly between?: (rpcPort: number, id: string) => Promise<void>;
   /** The nodes dial each other through {@link LocalCluster.network}. Only for founders with one process each. */
@@ -88,10 +90,10 @@ export class LocalCluster {
 
   /** Writes a cluster.yaml with these nodes. JSON is valid YAML. */
   private writeConfig(file: string, ids: readonly string[], settings: object): void {
-    const { reachedAt: host = '127.0.0.1' } = this.options;
+    const { reachedAt: host = '127.0.0.1', hasZones = true } = this.options;
     const nodes = ids.map((id) => ({
       id,
-      zone: `z${this.ids.indexOf(id) % 3}`,
+      zone: hasZones ? `z${this.ids.indexOf(id) % 3}` : undefined,
       host,
       bind: '127.0.0.1',
       http: this.httpPort(id),

@@ -7,6 +7,7 @@ import type { StoredValue } from '../client/stored-value.ts';
 import { VOTERS_MAX } from '../core/cluster/metadata-configuration.ts';
 import { type CountLevel, isByZone, levelWord, resolveLevel } from '../core/quorum/quorum-spec.ts';
 import type { LIMIT_SETTINGS, TIMEOUT_SETTINGS } from '../platform/config/settings.ts';
+import { rejectPlugNPlay } from '../platform/system/plug-n-play.ts';
 import type { ProxiedNetwork } from './link-proxy.ts';
 import { LocalCluster } from './local-cluster.ts';
 
@@ -90,6 +91,7 @@ const SETTINGS = ['replication', 'partitions', 'durability', 'limits', 'timeouts
  * Rejects with a node's own output if that node cannot start.
  */
 export async function startCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
+  rejectPlugNPlay();
   rejectUnknown(options, ['nodes', 'cuts', 'settings'], []);
   const { nodes = 1, cuts = false, settings = {} } = options;
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > NODES_MAX)
@@ -102,6 +104,7 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
   const { n = Math.min(3, nodes), r = 'quorum', w = 'quorum' } = settings.replication ?? {};
   const local = await LocalCluster.start({
     nodes,
+    hasZones: false,
     isIsolated: true,
     isProxied: cuts,
     readyWithinMs: READY_WITHIN_MS,

@@ -1,13 +1,21 @@
-import { setMaxListeners } from 'node:events';
+/** Many calls may share a signal. It gets one listener for all of them, since Node would warn of a leak. */
+const listenersOf = new WeakMap<AbortSignal, Set<() => void>>();
 
 /** Calls `listener` on abort, immediately if that has happened. Returns a function that removes it. */
 export function whenAborted(signal: AbortSignal | undefined, listener: () => void): () => void {
   if (signal === undefined) return () => {};
   if (signal.aborted) listener();
-  // Many calls may share one signal: Node would warn of a leak.
-  setMaxListeners(0, signal);
-  signal.addEventListener('abort', listener, { once: true });
-  return () => signal.removeEventListener('abort', listener);
+  const listeners = listenersOf.get(signal) ?? new Set();
+  listenersOf.set(signal, listeners.add(listener));
+  // Adding the same function again has no effect.
+  signal.addEventListener('abort', notifyListeners);
+  return () => {
+    if (listeners.delete(listener) && listeners.size === 0) signal.removeEventListener('abort', notifyListeners);
+  };
+}
+
+function notifyListeners({ target }: Event): void {
+  for (const listener of listenersOf.get(target as AbortSignal) ?? []) listener();
 }
 
 /** The timeout of one call, including all attempts. It also ends when the program aborts the call. */

@@ -14,7 +14,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify, stripVTControlCharacters } from 'node:util';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { freePorts } from '../../../src/testing/free-ports.ts';
 import { Program } from '../../support/child-process.ts';
 import { TestClient } from '../../support/redis-server.ts';
@@ -96,18 +96,24 @@ it.runIf(existsSync(join(root, '.git')))(
   },
 );
 
+const JEST_PACKAGES = ['jest@30.5.2', 'jest-environment-jsdom@30.5.2', '@happy-dom/jest-environment@21.0.4'];
 const JEST_TEST = `const { ClientError, QuorateClient, UNCHANGED } = require('quorate');
   const { startCluster } = require('quorate/testing');
   test('stores values, and reports errors', async () => {
     const cluster = await startCluster();
     const { client } = cluster;
+    const { signal } = new AbortController();
     try {
       await client.put('b', 'bytes', Buffer.from('v'));
       // Node's own functions return objects from outside of Jest's context.
-      await client.put('b', 'json', structuredClone({ json: { list: [{ a: 1 }] } }));
+      await client.put('b', 'json', { json: require('node:querystring').parse('a=1&a=2') }, { signal });
       await client.update('b', 'json', () => UNCHANGED);
       const [bytes, json] = await Promise.all([client.get('b', 'bytes'), client.get('b', 'json')]);
-      expect([bytes.text(), json.json()]).toEqual(['v', { list: [{ a: 1 }] }]);
+      expect([bytes.text(), json.json()]).toEqual(['v', { a: ['1', '2'] }]);
+      const [read] = await client.batch('b', [{ op: 'get', key: 'bytes' }]);
+      expect(read.text()).toBe('v');
+      const feed = client.changes('b', { since: 'beginning', prefix: 'bytes', signal });
+      for await (const event of feed) if (event.kind === 'change') break;
       expect(client).toBeInstanceOf(QuorateClient);
     } finally {
       await cluster.stop();
@@ -118,17 +124,19 @@ const JEST_TEST = `const { ClientError, QuorateClient, UNCHANGED } = require('qu
     expect([error.code, error.outcome]).toEqual(['unreachable', 'not_applied']);
   }, 120_000);`;
 
-it('works in a default Jest project', { timeout: 300_000 }, async () => {
+it('works in a default Jest project, and with its simulated browsers', { timeout: 300_000 }, async () => {
   // Modules that this project lacks are found in the folder above.
   const cwd = join(folder, 'jest');
   mkdirSync(cwd);
   writeFileSync(join(cwd, 'package.json'), '{}');
-  const install = ['install', '--prefer-offline', '--no-audit', 'jest@30.5.2'];
+  const install = ['install', '--prefer-offline', '--no-audit', ...JEST_PACKAGES];
   await promisify(execFile)('npm', install, { cwd, env: registryEnvironment() });
   writeFileSync(join(cwd, 'store.test.js'), JEST_TEST);
-  const { code, stderr } = await new Program(join(cwd, 'node_modules/jest/bin/jest.js'), [], {}, cwd).finish();
-  rmSync(cwd, { recursive: true });
-  expect(code, stderr).toBe(0);
+  onTestFinished(() => rmSync(cwd, { recursive: true }));
+  for (const args of [[], ['--env=jsdom'], ['--env=@happy-dom/jest-environment']]) {
+    const { code, stderr } = await new Program(join(cwd, 'node_modules/jest/bin/jest.js'), args, {}, cwd).finish();
+    expect(code, `${args} ${stderr}`).toBe(0);
+  }
 });
 
 it('recognises the errors and symbols of its other module format', () => {

@@ -7,10 +7,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
 import { startCluster, type TestCluster, type TestClusterOptions } from '../../../src/testing/start-cluster.ts';
 import { Program } from '../../support/child-process.ts';
+import { quorate } from '../../support/command-line.ts';
 import { TestClient } from '../../support/redis-server.ts';
 
 /** The temporary folder of everything that a test starts. */
@@ -189,4 +190,17 @@ describe('a process with a paused node', () => {
     await expect.poll(() => readdirSync(folder)).toEqual([]);
     await expect.poll(() => Promise.all(started.urls.map(isListening))).toEqual([false, false]);
   });
+});
+
+it('spreads the keys evenly over five nodes, as a cluster without zones does', async () => {
+  await using cluster = await startCluster({ nodes: 5 });
+  const ring = JSON.stringify((await cluster.client.ring()).partitions);
+  for (const id of cluster.ids) expect([153, 154]).toContain(ring.split(`"${id}"`).length - 1);
+});
+
+it("names the setting that helps under Yarn's Plug'n'Play, as `quorate start` does", async () => {
+  Object.assign(process.versions, { pnp: '3' });
+  onTestFinished(() => void Reflect.deleteProperty(process.versions, 'pnp'));
+  await expect(startCluster()).rejects.toThrow('nodeLinker: node-modules');
+  expect(await quorate(['start'])).toMatchObject({ code: 2, stderr: expect.stringContaining('nodeLinker') });
 });
