@@ -6,6 +6,7 @@ import { keyOf, objectKey } from '../../core/ids.ts';
 import { keyAfter, keyRange } from '../../core/key-range.ts';
 import { stringifyExact } from '../../core/text/exact-json.ts';
 import { type BackedUpKey, BackedUpKeys } from '../../features/backups/backed-up-keys.ts';
+import { coverageOf } from '../../features/backups/restored-cluster.ts';
 import { shownValue } from '../../features/collections/pages/whole-value.ts';
 import { plainValue } from '../../features/collections/types/json-form.ts';
 import { keyExpiryOf, pieceAt } from '../../features/collections/types/pieces.ts';
@@ -23,6 +24,7 @@ import type { DumpSource } from './dump-source.ts';
 import { unknownBucket } from './empty-dump.ts';
 
 const PAGE_CHARACTERS = 64 * 1024;
+const MINORITY = 'without a majority of their owners, some keys may be missing or outdated';
 
 /**
  * Opens the backups of a cluster for the time of `work`. Errors: FatalError, if one is damaged; FatalError (9), if a
@@ -43,7 +45,10 @@ export async function withBackupSource<T>(
       throw new FatalError(`${missing}: expected --from with the backup of the whole cluster`, EXIT.incomplete);
     for (const { identity, metadata } of backups)
       for (const gap of metadata.gaps) say(`the backup of ${identity.node}: ${gap}`);
-    return await work(new BackupSource(new BackedUpKeys(backups), bucket, prefix));
+    const { hasMajorities } = coverageOf(backups);
+    if (!hasMajorities)
+      say(`${folder} has only ${backups.map(({ identity }) => identity.node).join(', ')}: ${MINORITY}`);
+    return await work(new BackupSource(new BackedUpKeys(backups), hasMajorities, bucket, prefix));
   } finally {
     for (const { close } of backups) close();
   }
@@ -53,6 +58,7 @@ class BackupSource implements DumpSource {
   /** Errors: FatalError (3). */
   constructor(
     private readonly keys: BackedUpKeys,
+    private readonly isComplete: boolean,
     private readonly bucket: string,
     private readonly prefix: string | undefined,
   ) {
@@ -70,12 +76,12 @@ class BackupSource implements DumpSource {
       text += lineOf(found.pages === undefined ? found : await withWholeValue(found, found.pages));
       count++;
       if (text.length < PAGE_CHARACTERS) continue;
-      yield { lines: Buffer.from(text), count, complete: true };
+      yield { lines: Buffer.from(text), count, complete: this.isComplete };
       [text, count] = ['', 0];
       // Yields to signals.
       await setImmediate();
     }
-    yield { lines: Buffer.from(text), count, complete: true };
+    yield { lines: Buffer.from(text), count, complete: this.isComplete };
   }
 
   async *pieces(name: string): AsyncGenerator<ReadPiece, void> {

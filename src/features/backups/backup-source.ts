@@ -120,6 +120,12 @@ export class BackupSource {
     const incomplete = new IncompleteValues();
     try {
       const copiedIn = { hints: this.epoch, partitions: [], areUpperBounds: actor === undefined };
+      // A partition that is copied early stays incomplete in the backup, even if the node catches up before the end.
+      const behind = new Set(
+        this.requireView()
+          .state.ownership.map((_, index) => partition(index))
+          .filter((one) => this.deps.catchUp.isPending(one)),
+      );
       const job = this.deps.pacer.job(PACE);
       for (const step of this.steps(incomplete, copiedIn)) {
         if (step instanceof Promise) {
@@ -141,7 +147,7 @@ export class BackupSource {
       await store.durable(store.lastSequence, 'flush');
       this.requireExamined();
       if (servingState.actor !== actor) throw new StoreError('not-ready', 'the node has joined its cluster meanwhile');
-      yield writer.end(this.mark(incomplete, copiedIn));
+      yield writer.end(this.mark(incomplete, copiedIn, behind));
     } catch (error) {
       const failure = storeErrorOf(error);
       logger.warn({ reason: failure.message }, 'a backup was aborted');
@@ -249,13 +255,17 @@ export class BackupSource {
   }
 
   /** The records that make the copy a backup. A node that starts from it examines it, and then catches up. */
-  private mark(incomplete: IncompleteValues, copiedIn: CopyEpochs): readonly MetaChange[] {
+  private mark(
+    incomplete: IncompleteValues,
+    copiedIn: CopyEpochs,
+    behindAtStart: ReadonlySet<Partition>,
+  ): readonly MetaChange[] {
     const { store, clock, hlc, catchUp, appliedIndex } = this.deps;
     const identity = storedIdentity(store);
     if (identity === undefined) throw new StoreError('not-ready', 'this data folder is new');
     const { state } = this.requireView();
     const owned = this.requireView().partitionsOf(identity.node);
-    const catchingUp = owned.filter((partitionId) => catchUp.isPending(partitionId));
+    const catchingUp = owned.filter((partitionId) => behindAtStart.has(partitionId) || catchUp.isPending(partitionId));
     const gaps = [...this.gaps(catchingUp.length, owned.length), ...incomplete.gaps];
     const metadata = { takenMs: clock.wallMs(), appliedIndex: appliedIndex(), state, copiedIn, gaps, catchingUp };
     return [

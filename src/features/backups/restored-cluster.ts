@@ -136,6 +136,8 @@ export interface Coverage {
   readonly missing: readonly Partition[];
   /** The owners of these partitions. */
   readonly owners: readonly NodeId[];
+  /** Whether the backups have a majority of each partition's owners, and so every write that a majority acknowledged. */
+  readonly hasMajorities: boolean;
 }
 
 /** Reads only the backups' metadata. Errors: FatalError (2), if they are not of one cluster. */
@@ -145,7 +147,11 @@ export function coverageOf(backups: readonly FoundBackup[]): Coverage {
   const missing = all.filter((partition) => !backups.some((backup) => hasAllData(backup, partition)));
   const numbers = new Set(missing.flatMap((partition) => ownership[partition]?.owners ?? []));
   const owners = members.filter(({ number }) => numbers.has(number)).map(({ id }) => id);
-  return { partitions: all.length, missing, owners };
+  const hasMajorities = all.every(
+    (partition) =>
+      2 * backups.filter((one) => hasAllData(one, partition)).length > (ownership[partition]?.owners.length ?? 0),
+  );
+  return { partitions: all.length, missing, owners, hasMajorities };
 }
 
 /** Whether the node served reads. A next or former owner may have had only a part of the partition. */

@@ -75,12 +75,15 @@ it('names a mistyped bucket', async () => {
   expect(await fromBackup('exakt')).toMatchObject({ code: 3, stderr });
 });
 
-it('needs one copy of each partition, and refuses a backup that lacks one', async () => {
+it('is complete with a majority of the owners, says if it has fewer, and refuses a backup that lacks a partition', async () => {
   const partial = join(cluster.folder, 'partial');
   cpSync(backup, partial, { recursive: true });
-  for (const id of ['n1', 'n4']) rmSync(join(partial, id), { recursive: true });
-  expect(String((await quorate(['dump', 'plain', '--from', partial])).stdout)).toBe(before.get('plain'));
-  const refused = await quorate(['dump', 'plain', '--from', join(partial, 'n2')]);
+  for (const [id, code] of Object.entries({ n1: 0, n2: 5 })) {
+    rmSync(join(partial, id), { recursive: true });
+    const dumped = await quorate(['dump', 'plain', '--from', partial]);
+    expect([dumped.code, String(dumped.stdout)]).toEqual([code, before.get('plain')]);
+  }
+  const refused = await quorate(['dump', 'plain', '--from', join(partial, 'n4')]);
   expect(refused).toMatchObject({ code: 9, stderr: expect.stringContaining('partitions are complete in none') });
   expect(refused.stdout).toHaveLength(0);
 });
