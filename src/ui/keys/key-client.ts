@@ -44,11 +44,10 @@ export interface Address {
 }
 
 /**
- * Writes the current value again, or a new text if there is none, and returns the explanation of the request. `query`:
+ * Writes the `seen` value again, or a new text if there is none, and returns the explanation of the request. `query`:
  * the quorum. With `r`, the write has no context. Errors: those of a write, and an Error unless the key has a single plain value.
  */
-export async function writeAgain({ bucket, key }: Address, query: string, r?: number): Promise<unknown> {
-  const seen = await readKey(bucket, key);
+export async function writeAgain({ bucket, key }: Address, seen: Seen, query: string, r?: number): Promise<unknown> {
   const [only] = seen.versions;
   if (seen.versions.length > 1) throw new Error('The key has several values: merge them first.');
   if (only?.type !== undefined) throw new Error(`The key is a ${only.type}: choose one with a plain value.`);
