@@ -6,7 +6,7 @@
  *
  * 1. A partition is read from one owner that has all that the reader has seen. Another could show an earlier state.
  * 2. If no such owner remembers all missing writes, the reader gets a snapshot of the partition, then the changes
- *    since.
+ *    since. Snapshots follow one another, and small ones share a step.
  * 3. Readers at the same position share the work: each step is computed once.
  * 4. A feed within one partition key queries only that partition. Its clocks of the others never advance, so its cursor
  *    claims no write that a feed with another prefix would have to send.
@@ -14,8 +14,9 @@
 
 import { addDots, type DotSet, EMPTY_DOTS, equalDotSets } from '../../core/causality/dot-set.ts';
 import { consistencyOf } from '../../core/cluster/bucket-properties.ts';
-import { keyOf, type Partition, partition as partitionAt } from '../../core/ids.ts';
+import { keyOf, type ObjectKey, type Partition, partition as partitionAt } from '../../core/ids.ts';
 import { keyRange } from '../../core/key-range.ts';
+import { groupedBy } from '../../core/lists.ts';
 import { acceptedIn } from '../../core/reduction/linearizable.ts';
 import { sharedPartitionKey } from '../../core/ring/partition-key.ts';
 import { StoreError } from '../../platform/contracts/errors.ts';
@@ -32,6 +33,7 @@ import type { ListedKey } from '../listings/list-request.ts';
 import { listedEntry } from '../listings/listing.ts';
 import {
   ChangeQueries,
+  type DueSnapshot,
   type FeedScope,
   type LateReplies,
   type MajorityClocks,
@@ -41,6 +43,7 @@ import {
 } from './change-queries.ts';
 import { type ChangeSignal, nameOfPartitionKey } from './change-signal.ts';
 import { openFeedCursor, sealFeedCursor } from './feed-cursors.ts';
+import { afterPage, afterWastedPage, NO_SNAPSHOTS, type SnapshotSizes, snapshotsPerPage } from './snapshot-sizes.ts';
 
 /** `since` is `now`, `beginning` or a cursor. */
 export interface FeedRequest {
@@ -83,6 +86,8 @@ export interface FeedStep {
   readonly events: readonly FeedEvent[];
   readonly positions: readonly FeedPosition[];
   readonly cursor: string;
+  /** Set while snapshots are due. */
+  readonly sizes?: SnapshotSizes | undefined;
 }
 
 /** A reader that was woken waits this long, so that one step carries a whole burst of changes. */
@@ -137,15 +142,19 @@ export class ChangeFeeds {
     return this.queries.majorityClocks(this.scopeOf(request), requireView(this.deps));
   }
 
-  /** Waits for changes, or returns an empty step. Errors: StoreError; the reader may retry from the same step. */
-  next(request: FeedRequest, after: FeedStep): Promise<FeedStep> {
+  /**
+   * Waits for changes, or returns an empty step after `waitMs`, or when a heartbeat is due. Errors: StoreError; the
+   * reader may retry from the same step.
+   */
+  next(request: FeedRequest, after: FeedStep, waitMs = IDLE_MS): Promise<FeedStep> {
+    const idleMs = Math.min(waitMs, IDLE_MS);
     // Readers in a snapshot are at different keys, so they cannot share steps.
     if (after.positions.some((position) => position.kind === 'snapshot' || position.kind === 'now'))
-      return this.run(request, after);
-    const name = `${request.values !== false} ${request.bucket}/${request.prefix ?? ''}\0${after.cursor}`;
+      return this.run(request, after, idleMs);
+    const name = `${idleMs} ${request.values !== false} ${request.bucket}/${request.prefix ?? ''}\0${after.cursor}`;
     const shared = this.steps.get(name);
     if (shared !== undefined) return shared;
-    const step = this.run(request, after);
+    const step = this.run(request, after, idleMs);
     this.steps.set(name, step);
     const forget = (): void => {
       if (this.steps.get(name) === step) this.steps.delete(name);
@@ -159,10 +168,10 @@ export class ChangeFeeds {
     return step;
   }
 
-  private async run(request: FeedRequest, after: FeedStep): Promise<FeedStep> {
+  private async run(request: FeedRequest, after: FeedStep, idleMs: number): Promise<FeedStep> {
     const { clock } = this.deps;
-    const endMs = clock.monotonicMs() + IDLE_MS;
-    let { positions } = after;
+    const endMs = clock.monotonicMs() + idleMs;
+    let { positions, sizes } = after;
     const isFirst = positions.some(({ kind }) => kind === 'now');
     for (;;) {
       let woken = false;
@@ -173,8 +182,8 @@ export class ChangeFeeds {
       const scope = this.scopeOf(request);
       const cancel = this.signal.next(scope.signalName, () => wake());
       try {
-        const polled = await this.poll(scope, view, positions);
-        positions = polled.positions;
+        const polled = await this.poll(scope, view, positions, sizes);
+        ({ positions, sizes } = polled);
         const leftMs = endMs - clock.monotonicMs();
         const hasStarted = !positions.some(({ kind }) => kind === 'now');
         if (hasStarted && (polled.events.length > 0 || leftMs <= 0 || isFirst))
@@ -200,9 +209,9 @@ export class ChangeFeeds {
   }
 
   /** Encodes no cursor for an idle reader. */
-  private stepAfter(last: FeedStep, bucket: string, { events, positions }: PollResult): FeedStep {
+  private stepAfter(last: FeedStep, bucket: string, { events, positions, sizes }: PollResult): FeedStep {
     const isIdle = positions.every((position, index) => isSamePosition(position, last.positions[index]));
-    return isIdle ? { events, positions, cursor: last.cursor } : this.stepOf(bucket, events, positions);
+    return { ...(isIdle ? { events, positions, cursor: last.cursor } : this.stepOf(bucket, events, positions)), sizes };
   }
 
   private stepOf(bucket: string, events: readonly FeedEvent[], positions: readonly FeedPosition[]): FeedStep {
@@ -223,7 +232,12 @@ export class ChangeFeeds {
     };
   }
 
-  private async poll(scope: FeedScope, view: MembershipView, positions: readonly FeedPosition[]): Promise<PollResult> {
+  private async poll(
+    scope: FeedScope,
+    view: MembershipView,
+    positions: readonly FeedPosition[],
+    sizes = NO_SNAPSHOTS,
+  ): Promise<PollResult> {
     const next = [...positions];
     const events: FeedEvent[] = [];
     let hasMore = false;
@@ -234,15 +248,18 @@ export class ChangeFeeds {
       return position?.kind === 'now' ? [{ partition, clock: undefined }] : [];
     });
     const results = await this.queries.query(scope, view, known);
-    /** Partitions that need a snapshot, and the owner to start with if one is known. */
-    const snapshots = new Map<Partition, InSnapshot>();
+    const due: DueSnapshot[] = [];
     for (const [index, position] of positions.entries()) {
       const partition = partitionAt(index);
       const result = results.get(partition);
-      if (position.kind === 'snapshot') snapshots.set(partition, position);
+      if (position.kind === 'snapshot' && (scope.only ?? partition) !== partition) {
+        // Programs wait until every partition is complete.
+        events.push({ kind: 'reset', partition }, { kind: 'complete', partition });
+        next[index] = NOT_FOLLOWED;
+      } else if (position.kind === 'snapshot') due.push({ partition, from: position.from });
       if (result === undefined) continue;
       const { changes } = result;
-      const changed = changes && (await this.changeEvents(scope, view, partition, changes.entries));
+      const changed = changes && (await this.changeEvents(scope, view, changes.entries));
       if (changes !== undefined && changed !== undefined) {
         next[index] = { kind: 'at', clock: changes.clock };
         events.push(...changed);
@@ -250,31 +267,24 @@ export class ChangeFeeds {
         continue;
       }
       const waiting = changes === undefined && position.kind === 'at' ? this.waiting(position, result) : position;
-      if (waiting === undefined) snapshots.set(partition, { kind: 'snapshot', from: result.forgotten });
+      if (waiting === undefined) due.push({ partition, from: result.forgotten });
       else {
         next[index] = waiting;
         isBehind = true;
       }
     }
-    // One snapshot at a time. The other partitions keep their positions: an owner with their changes may return.
-    for (const [partition, position] of snapshots) {
-      if (scope.only !== undefined && partition !== scope.only) {
-        // Programs wait until every partition is complete.
-        events.push({ kind: 'reset', partition }, { kind: 'complete', partition });
-        next[partition] = NOT_FOLLOWED;
-        continue;
-      }
-      const sent = await this.snapshotPage(scope, view, partition, position);
-      if (sent === undefined) {
-        isBehind = true;
-        continue;
-      }
-      next[partition] = sent.position;
-      events.push(...sent.events);
-      hasMore = true;
-      break;
-    }
-    return { events, positions: next, hasMore, isBehind };
+    if (due.length === 0) return { events, positions: next, hasMore, isBehind };
+    // One page at a time. The other partitions keep their positions: an owner with their changes may return.
+    const sent = await this.firstSnapshotPage(scope, view, due, sizes);
+    for (const [partition, position] of sent.positions) next[partition] = position;
+    const isSent = sent.positions.size > 0;
+    return {
+      events: events.concat(sent.events),
+      positions: next,
+      sizes: sent.sizes,
+      hasMore: hasMore || isSent,
+      isBehind: isBehind || !isSent,
+    };
   }
 
   /**
@@ -289,46 +299,79 @@ export class ChangeFeeds {
     return { ...position, waitsSinceMs, late: result.late };
   }
 
-  /** Returns the next keys of a snapshot. Undefined if no owner can send them at present. */
+  /** Tries as many snapshots as will probably fit into a page, and then each alone, until some keys can be sent. */
+  private async firstSnapshotPage(
+    scope: FeedScope,
+    view: MembershipView,
+    due: readonly DueSnapshot[],
+    before: SnapshotSizes,
+  ): Promise<SentPage> {
+    const fitting = snapshotsPerPage(before);
+    const together = fitting > 1 ? this.queries.ofFirstOwner(view, due).slice(0, fitting) : [];
+    let sizes = before;
+    for (const some of [...(together.length > 1 ? [together] : []), ...due.map((one) => [one])]) {
+      const sent = await this.snapshotPage(scope, view, some, sizes);
+      if (sent !== undefined) return sent;
+      if (some === together) sizes = afterWastedPage(sizes);
+    }
+    return { events: [], positions: new Map(), sizes };
+  }
+
+  /** Undefined if no owner can send the keys at present, or if they are of several snapshots and exceed a page. */
   private async snapshotPage(
     scope: FeedScope,
     view: MembershipView,
-    partition: Partition,
-    { from }: InSnapshot,
-  ): Promise<{ readonly events: readonly FeedEvent[]; readonly position: FeedPosition } | undefined> {
-    const { bucket } = scope;
-    const isBeginning = from?.next === undefined;
-    const fetched = await this.queries.snapshotPage(scope, view, partition, from);
+    due: readonly DueSnapshot[],
+    sizes: SnapshotSizes,
+  ): Promise<SentPage | undefined> {
+    const unfinished = due.find(({ from }) => from?.next !== undefined);
+    const page = await this.queries.snapshotPage(scope, view, due);
     // Restarts the snapshot, perhaps with another owner.
-    if (fetched === undefined) return isBeginning ? undefined : { events: [], position: NEW_SNAPSHOT };
-    const { owner, page } = fetched;
-    // The page may have values that are newer than the snapshot's clock. Their dots join it, so that an owner that
-    // lacks them cannot continue the feed, and show older values after them.
-    const isEventual = consistencyOf(view.state, bucket) === 'eventual';
-    const shown = isEventual ? page.entries.flatMap(({ container }) => container?.siblings ?? []) : [];
-    const dots = shown.map(({ dot }) => dot);
-    const clock = addDots(fetched.clock, dots);
-    const pageEvents = await this.changeEvents(scope, view, partition, page.entries);
-    if (pageEvents === undefined) return undefined;
-    const events: readonly FeedEvent[] = [
-      ...(isBeginning ? [{ kind: 'reset', partition } as const] : []),
-      ...pageEvents,
-    ];
-    if (page.next !== undefined)
-      return { events, position: { kind: 'snapshot', from: { owner, clock, next: page.next } } };
-    return { events: [...events, { kind: 'complete', partition }], position: { kind: 'at', clock } };
+    if (page === undefined)
+      return unfinished && { events: [], positions: new Map([[unfinished.partition, NEW_SNAPSHOT]]), sizes };
+    const { snapshots, entries, next } = page;
+    if (next !== undefined && due.length > 1) return undefined;
+    const changed = await this.changeEvents(scope, view, entries);
+    if (changed === undefined) return undefined;
+    const changesOf = groupedBy(changed, ({ partition }) => partition);
+    // The page may have values that are newer than a snapshot's clock. Their dots join it, so that an owner that lacks
+    // them cannot continue the feed, and show older values after them.
+    const isEventual = consistencyOf(view.state, scope.bucket) === 'eventual';
+    const shownOf = groupedBy(isEventual ? entries : [], ({ key }) => this.deps.partitionOf(key));
+    const events: FeedEvent[] = [];
+    const positions = new Map<Partition, FeedPosition>();
+    for (const { partition, from } of snapshots) {
+      const shown = shownOf.get(partition)?.flatMap(({ container }) => container?.siblings ?? []) ?? [];
+      const dots = shown.map(({ dot }) => dot);
+      const clock = addDots(from.clock, dots);
+      if (unfinished === undefined) events.push({ kind: 'reset', partition });
+      events.push(...(changesOf.get(partition) ?? []));
+      if (next === undefined) events.push({ kind: 'complete', partition });
+      positions.set(
+        partition,
+        next === undefined ? { kind: 'at', clock } : { kind: 'snapshot', from: { ...from, clock, next } },
+      );
+    }
+    return {
+      events,
+      positions,
+      sizes: afterPage(sizes, entries, scope.listed, next === undefined ? snapshots.length : 0),
+    };
   }
 
   /** Undefined if the owners of a linearizable bucket cannot agree at present. */
   private async changeEvents(
     { bucket, listed }: FeedScope,
     view: MembershipView,
-    partition: Partition,
     entries: readonly ListedKey[],
   ): Promise<readonly FeedEvent[] | undefined> {
-    const toEvent = (entry: ListedEntry): FeedEvent => ({ kind: 'change', partition, entry });
+    const toEvent = (key: ObjectKey, entry: ListedEntry): FeedEvent => ({
+      kind: 'change',
+      partition: this.deps.partitionOf(key),
+      entry,
+    });
     if (consistencyOf(view.state, bucket) === 'eventual')
-      return entries.map((entry) => toEvent(listedEntry(this.deps, view, entry)));
+      return entries.map((entry) => toEvent(entry.key, listedEntry(this.deps, view, entry)));
     // One owner's version may not be chosen yet, but be chosen later under the same dot. Until then, the reader must
     // not count as having seen it.
     const events: FeedEvent[] = [];
@@ -337,7 +380,7 @@ export class ChangeFeeds {
       const reads = entries.slice(at, at + READS_MAX).map(async ({ key: stored, container }) => {
         const request = { bucket, key: keyOf(stored), timeoutMs: READ_MS, r: 'quorum', paged: true } as const;
         const found = await readLinearizable(this.deps, request, container && acceptedIn(container.siblings));
-        return toEvent({ key: request.key, found: await withoutHeads(found, valueBytes) });
+        return toEvent(stored, { key: request.key, found: await withoutHeads(found, valueBytes) });
       });
       try {
         events.push(...(await Promise.all(reads)));
@@ -353,7 +396,14 @@ export class ChangeFeeds {
 const isSamePosition = (one: FeedPosition, other: FeedPosition | undefined): boolean =>
   one === other || (one.kind === 'at' && other?.kind === 'at' && equalDotSets(one.clock, other.clock));
 
-interface PollResult extends Pick<FeedStep, 'events' | 'positions'> {
+/** A page of snapshots, and the reader's new positions in their partitions. */
+interface SentPage {
+  readonly events: readonly FeedEvent[];
+  readonly positions: ReadonlyMap<Partition, FeedPosition>;
+  readonly sizes: SnapshotSizes;
+}
+
+interface PollResult extends Pick<FeedStep, 'events' | 'positions' | 'sizes'> {
   /** More events may be available immediately. */
   readonly hasMore: boolean;
   /** Some partition currently has no owner that can serve the reader. */

@@ -1,7 +1,9 @@
 import { ByteWriter } from '../../core/bytes.ts';
 import { type DotSet, EMPTY_DOTS, union } from '../../core/causality/dot-set.ts';
 import type { NodeId, ObjectKey, Partition } from '../../core/ids.ts';
+import { invariant } from '../../core/invariant.ts';
 import { ASCENDING } from '../../core/key-order.ts';
+import type { KeyPage } from '../../core/key-page.ts';
 import type { KeyRange } from '../../core/key-range.ts';
 import type { CoordinatorDeps } from '../../replication/coordinator/coordinator-deps.ts';
 import type { OwnerQueries } from '../../replication/coordinator/queries/owner-queries.ts';
@@ -9,9 +11,10 @@ import type { PartitionQuery } from '../../replication/coordinator/queries/query
 import type { MembershipView } from '../../replication/membership/membership-view.ts';
 import { LIST_CHANGES, type PartitionChanges, type PartitionPosition } from '../listings/changed-keys.ts';
 import { partitionsOf } from '../listings/key-search.ts';
-import type { Listed, ListedKey, ListRequest, OwnedPage } from '../listings/list-request.ts';
+import type { Listed, ListedKey, ListRequest } from '../listings/list-request.ts';
 import { fetchPage } from '../listings/owned-keys.ts';
 import { WATCH_CHANGES, WATCH_MS } from './change-signal.ts';
+import { PAGE_KEYS } from './snapshot-sizes.ts';
 
 /** An owner that has everything that the reader has seen, and its clock. */
 export interface UpToDateOwner {
@@ -55,6 +58,21 @@ export interface SnapshotSource extends UpToDateOwner {
   readonly next?: ObjectKey;
 }
 
+/** A partition that needs a snapshot, or the rest of one. */
+export interface DueSnapshot {
+  readonly partition: Partition;
+  readonly from?: SnapshotSource | undefined;
+}
+
+interface SourcedSnapshot extends DueSnapshot {
+  readonly from: SnapshotSource;
+}
+
+/** One owner's keys for these snapshots. */
+export interface SnapshotPage extends KeyPage<ListedKey> {
+  readonly snapshots: readonly SourcedSnapshot[];
+}
+
 /** The keys that a reader follows, and what it needs of them. */
 export interface FeedScope {
   readonly bucket: string;
@@ -69,7 +87,6 @@ export interface FeedScope {
 /** Owners reply within a second, even under load. */
 const CHANGES_MS = 3000;
 const PAGE_MS = 5000;
-const PAGE_KEYS = 500;
 
 interface ChangeQuery extends PartitionQuery {
   readonly position: PartitionPosition;
@@ -141,38 +158,65 @@ export class ChangeQueries {
     return queries.every(({ missing }) => missing <= 0) ? clocks : undefined;
   }
 
+  /** The snapshots that the owner of the first one would send. None while one is unfinished. */
+  ofFirstOwner(view: MembershipView, due: readonly DueSnapshot[]): readonly DueSnapshot[] {
+    if (due.some(({ from }) => from?.next !== undefined)) return [];
+    const owners = due.map(({ partition, from }) => from?.owner ?? this.reachableOwners(view, partition)[0]);
+    return due.filter((_, at) => owners[at] === owners[0]);
+  }
+
   /**
-   * Fetches the next keys of a snapshot, or the first ones if `from` is undefined. If its owner fails or is late, any
-   * other one that has all writes of its clock continues. Undefined if none can at present.
+   * Fetches the next keys of one snapshot, or the first keys of several, from one owner. If that fails or is late, any
+   * other one that has all writes of their clocks continues. Undefined if none can at present.
    */
   async snapshotPage(
     scope: FeedScope,
     view: MembershipView,
-    partition: Partition,
-    from: SnapshotSource | undefined,
-  ): Promise<(UpToDateOwner & { readonly page: OwnedPage }) | undefined> {
-    const { range, listed } = scope;
+    due: readonly DueSnapshot[],
+  ): Promise<SnapshotPage | undefined> {
+    const first = due.every(hasSource) ? due : await this.findSources(scope, view, due);
+    if (first.length === 0) return undefined;
+    const page = await this.pageOfFirstOwner(scope, view, first, 'until late');
+    if (page !== undefined) return page;
+    const second = await this.findSources(scope, view, due);
+    return this.pageOfFirstOwner(scope, view, second.length > 0 ? second : first, 'until timeout');
+  }
+
+  /** Omits the snapshots that no owner can send. One that has a clock keeps it. */
+  private async findSources(
+    scope: FeedScope,
+    view: MembershipView,
+    due: readonly DueSnapshot[],
+  ): Promise<readonly SourcedSnapshot[]> {
+    const noKeys = { ...scope, range: { from: scope.range.from, to: scope.range.from } };
+    const positions = due.map(({ partition, from }) => ({ partition, clock: from?.clock }));
+    const results = await this.query(noKeys, view, positions);
+    return due.flatMap(({ partition, from }) => {
+      const result = results.get(partition);
+      const found = result?.changes ?? result?.forgotten;
+      return found === undefined ? [] : { partition, from: { clock: found.clock, ...from, owner: found.owner } };
+    });
+  }
+
+  private async pageOfFirstOwner(
+    { range, listed }: FeedScope,
+    view: MembershipView,
+    sourced: readonly SourcedSnapshot[],
+    waits: 'until late' | 'until timeout',
+  ): Promise<SnapshotPage | undefined> {
+    invariant(sourced[0] !== undefined, 'a page is of some snapshot');
+    const { owner, next = range.from } = sourced[0].from;
     const request: ListRequest = {
       epoch: view.epoch,
-      partitions: [partition],
+      partitions: sourced.filter(({ from }) => from.owner === owner).map(({ partition }) => partition),
       limit: PAGE_KEYS,
       order: ASCENDING,
       listed,
-      range: { from: from?.next ?? range.from, to: range.to },
+      range: { from: next, to: range.to },
     };
-    const findOwner = async (): Promise<UpToDateOwner | undefined> => {
-      const noKeys = { ...scope, range: { from: range.from, to: range.from } };
-      const result = (await this.query(noKeys, view, [{ partition, clock: from?.clock }])).get(partition);
-      const found = result?.changes ?? result?.forgotten;
-      return found && { owner: found.owner, clock: from?.clock ?? found.clock };
-    };
-    const first = from ?? (await findOwner());
-    if (first === undefined) return undefined;
-    const page = await fetchPage(this.ownerQueries, first.owner, request, PAGE_MS, 'until late');
-    if (page !== undefined) return { owner: first.owner, clock: first.clock, page };
-    const { owner, clock } = (await findOwner()) ?? first;
-    const again = await fetchPage(this.ownerQueries, owner, request, PAGE_MS, 'until timeout');
-    return again && { owner, clock, page: again };
+    const page = await fetchPage(this.ownerQueries, owner, request, PAGE_MS, waits);
+    const served = new Set(page?.partitions);
+    return page && { ...page, snapshots: sourced.filter(({ partition }) => served.has(partition)) };
   }
 
   private queryOf(view: MembershipView, position: QueriedPosition): ChangeQuery {
@@ -200,6 +244,8 @@ export class ChangeQueries {
     calls.notify(owner, WATCH_CHANGES, new ByteWriter().string(signalName).view());
   }
 }
+
+const hasSource = (due: DueSnapshot): due is SourcedSnapshot => due.from !== undefined;
 
 /** An owner omits partitions that it cannot read, or of which the reader has seen more. */
 function applyReply(owner: NodeId, queries: readonly ChangeQuery[], reply: readonly PartitionChanges[]): void {

@@ -2,6 +2,8 @@ import { isSubset } from '../../core/causality/dot-set.ts';
 import type { FeedStep } from './change-feed.ts';
 import type { MajorityClocks } from './change-queries.ts';
 
+const FIRST_WAIT_MS = 20;
+
 /**
  * Tells when a reader has loaded: no snapshot is left, and it has every write that a majority had when it connected.
  * The end of the snapshots alone would not prove that, since each comes from one owner, which may have missed writes.
@@ -10,6 +12,11 @@ export class LoadProgress {
   private goal: MajorityClocks | undefined;
   private fetching: Promise<void> | undefined;
   private hasLoaded: boolean;
+  /**
+   * How long the next step may wait for changes, once only the goal is missing. Writes of other keys wake no reader, so
+   * it would reach the goal only with a heartbeat. The time doubles with each step that has no events.
+   */
+  waitMs: number | undefined;
 
   /** `fetchGoal` resolves to undefined if too few owners respond. A feed from `now` has nothing to load. */
   constructor(
@@ -24,7 +31,8 @@ export class LoadProgress {
     if (this.hasLoaded) return true;
     if (this.goal === undefined) this.fetching ??= this.fetch();
     if (positions.some(({ kind }) => kind !== 'at')) return false;
-    // The step after the last snapshot may be a heartbeat, seconds later. Live changes do not wait.
+    this.waitMs = this.waitMs === undefined || events.length > 0 ? FIRST_WAIT_MS : 2 * this.waitMs;
+    // This saves a step after the last snapshot. Live changes do not wait.
     if (events.at(-1)?.kind === 'complete') await this.fetching;
     if (this.goal === undefined) return false;
     for (const [partition, clock] of this.goal) {
@@ -32,6 +40,7 @@ export class LoadProgress {
       if (position?.kind !== 'at' || !isSubset(clock, position.clock)) return false;
     }
     this.goal = undefined;
+    this.waitMs = undefined;
     this.hasLoaded = true;
     return true;
   }

@@ -198,7 +198,7 @@ class Feed implements ResponseStream {
   private async readStep(): Promise<FeedStep | undefined> {
     const { clock } = this.http.options;
     try {
-      const step = await this.http.api.feeds.next(this.request, this.position);
+      const step = await this.http.api.feeds.next(this.request, this.position, this.progress.waitMs);
       this.failingMs = undefined;
       return step;
     } catch (error) {
