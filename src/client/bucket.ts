@@ -4,8 +4,8 @@ import type { UsageOfBucket } from '../replication/coordinator/api.ts';
 import { checkOptions, namesOf, rejectUnknown, type SignalOption } from './call-options.ts';
 import { type ClientCalls, queryString } from './client-calls.ts';
 import { badOption, type ClientError } from './client-error.ts';
-import { type BucketChanges, PropertyChange } from './property-change.ts';
-import { documentOf, jsonOf, problemOf } from './requests/response.ts';
+import { type BucketChanges, ownPropertiesOf, PropertyChange } from './property-change.ts';
+import { documentOf, problemOf } from './requests/response.ts';
 
 export interface ConfigureOptions extends SignalOption {
   /**
@@ -55,8 +55,7 @@ export class Bucket {
     const path = `/v1/kv/${this.name}${queryString({ prefix, limit: 1 })}`;
     const response = await this.calls.send({ method: 'GET', path, use: { bucket: this.name }, signal });
     if (response.status !== 200) throw problemOf(response);
-    const header = response.headers.get('quorate-properties');
-    return header === undefined ? undefined : (jsonOf({ body: Buffer.from(header) }) as BucketProperties);
+    return ownPropertiesOf(response);
   }
 
   /** The numbers of keys and bytes, and how exact they are. No key is read for them. */

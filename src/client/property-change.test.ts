@@ -27,3 +27,21 @@ it.each(['converting', 'deleting'])('the properties of a bucket that is %s do no
   const client = new QuorateClient([await leaderless('n1', 3, { conflict: 'refuse' }, { [state]: ['b'] })]);
   await expect(client.bucket('b').configure({ conflict: 'linearizable' })).rejects.toMatchObject({ code: 'no-leader' });
 });
+
+it.each([
+  ['its header', { 'quorate-properties': '{"r":1}' }, ['/v1/buckets/b', '/v1/buckets/b']],
+  ['the list of buckets, if it sends no header', {}, ['/v1/buckets/b', '/v1/buckets', '/v1/buckets/b']],
+])('a change keeps the other properties that a node has in %s', async (_, headers, expected) => {
+  const targets: string[] = [];
+  let sent: unknown;
+  const server = await CannedServer.start(({ method, target, body }): CannedAnswer => {
+    if (target.startsWith('/v1/buckets')) targets.push(target);
+    if (method === 'PUT') sent = JSON.parse(`${body}`);
+    if (method === 'PUT') return { status: 204 };
+    if (target === '/v1/buckets/b') return { status: 200, headers, body: '{"r":1,"w":"quorum"}' };
+    return { status: 200, body: JSON.stringify({ buckets: [{ bucket: 'b', properties: { r: 1 } }] }) };
+  });
+  onTestFinished(() => server.stop());
+  await new QuorateClient([server.address]).bucket('b').configure({ ttl: '1h' });
+  expect([targets, sent]).toEqual([expected, { r: 1, ttl: '1h' }]);
+});

@@ -4,7 +4,7 @@ import { levelWord } from '../core/quorum/quorum-spec.ts';
 import { type ClientCalls, ignoreFailure } from './client-calls.ts';
 import { ClientError } from './client-error.ts';
 import { definedFields } from './defined-fields.ts';
-import { badResponse, documentOf, type NodeResponse, problemOf } from './requests/response.ts';
+import { badResponse, documentOf, jsonOf, type NodeResponse, problemOf } from './requests/response.ts';
 
 /** Null resets a property to the cluster's. Missing properties stay as they are. */
 export type BucketChanges = {
@@ -25,6 +25,12 @@ interface Confirmation {
 interface NodeView extends ClusterView {
   readonly url: string;
   readonly node: string | undefined;
+}
+
+/** The properties that were set for the bucket. Undefined if the node does not send them. */
+export function ownPropertiesOf({ headers }: NodeResponse): BucketProperties | undefined {
+  const header = headers.get('quorate-properties');
+  return header === undefined ? undefined : (jsonOf({ body: Buffer.from(header) }) as BucketProperties);
 }
 
 /** How long a node has for a request that needs no other node. */
@@ -64,7 +70,7 @@ export class PropertyChange {
 
   private async commit(urls: readonly string[] | undefined): Promise<readonly string[]> {
     const { changes, signal } = this;
-    const own = this.ownIn(await this.buckets(urls));
+    const own = await this.own(urls);
     const named = Object.entries(changes).filter(([, value]) => value !== undefined);
     const properties = definedFields({ ...own, ...Object.fromEntries(named) });
     // Without `conflict`, a linearizable bucket would stay so, and the node would report success.
@@ -99,6 +105,13 @@ export class PropertyChange {
     // A bucket whose conversion was interrupted has the properties of a linearizable one, but serves no key.
     const isChanging = [view.deleting, view.converting].some((buckets) => buckets?.includes(this.bucket));
     return !isChanging && Object.entries(wanted).every(holds);
+  }
+
+  /** Not from a listing, as in `Bucket.ownProperties`: that needs a quorum, and fails while the bucket is converted. */
+  private async own(urls: readonly string[] | undefined): Promise<BucketProperties> {
+    const own = ownPropertiesOf(await this.get(`/v1/buckets/${this.bucket}`, urls));
+    // Legacy: nodes up to release 0.13.0 do not send the header. It can go once the client need not work with them.
+    return own ?? this.ownIn(await this.buckets(urls));
   }
 
   private ownIn({ buckets }: BucketsView): BucketProperties {

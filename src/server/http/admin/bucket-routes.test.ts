@@ -25,6 +25,7 @@ describe('the properties of a bucket', () => {
     expect((await http.request('GET', '/v1/buckets/a')).json()).toMatchObject({ r: 1, w: 'all', valueBytes: 10 });
     await http.request('PUT', '/v1/buckets/a?timeout=1s', ['Content-Type: application/json; charset=utf-8'], '{"r":2}');
     expect((await http.request('GET', '/v1/buckets/a')).json()).toMatchObject({ r: 2, w: 'quorum' });
+    expect((await http.request('GET', '/v1/buckets/a')).headers['quorate-properties']).toBe('{"r":2}');
     await http.request('PUT', '/v1/kv/a/k', [], 'v');
     await http.request('PUT', '/v1/kv/used/k', [], 'v');
     expect((await http.request('GET', '/v1/buckets')).json()).toEqual({

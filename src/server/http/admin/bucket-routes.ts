@@ -44,9 +44,11 @@ export const bucketRoutes = new Hono<Environment>()
     const { api, options } = c.env.http;
     return c.json(await bucketsAfter(api, c.req.valid('query').after ?? '', options.limits.requestTimeoutMs));
   })
-  .get('/:bucket', allow('admin'), accept(), bucketName, (c) =>
-    c.json(c.env.http.api.bucket(c.req.valid('param').bucket)),
-  )
+  .get('/:bucket', allow('admin'), accept(), bucketName, (c) => {
+    const { api } = c.env.http;
+    const { bucket } = c.req.valid('param');
+    return c.json(api.bucket(bucket), 200, { 'Quorate-Properties': JSON.stringify(api.ownProperties(bucket)) });
+  })
   .get('/:bucket/usage', allow('admin'), accept(), bucketName, async (c) => {
     const { api, options } = c.env.http;
     return c.json(await api.keys.usageOf(c.req.valid('param').bucket, options.limits.requestTimeoutMs));

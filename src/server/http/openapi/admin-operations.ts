@@ -36,6 +36,13 @@ const BACKUP: Responses = {
     content: { [DEFAULT_CONTENT_TYPE]: BYTES },
   },
 };
+const PROPERTIES: Responses = {
+  200: {
+    description: 'Success.',
+    headers: { 'Quorate-Properties': z.string().describe('The properties that were set for the bucket, as JSON.') },
+    content: { [JSON_TYPE]: views.EFFECTIVE_PROPERTIES },
+  },
+};
 const DELETED: Responses = {
   204: { description: 'The bucket is deleted.' },
   202: { description: 'The deletion has begun, and continues by itself.', content: { [JSON_TYPE]: views.DELETION } },
@@ -65,7 +72,7 @@ const SUMMARIES: Readonly<Record<string, Summary>> = {
   'DELETE /v1/cluster/drain': ['node', 'cancelDrain', 'Cancel the preparation for a stop', json(views.DRAIN)],
 
   'GET /v1/buckets': ['buckets', 'listBuckets', 'List the buckets', json(views.BUCKETS)],
-  'GET /v1/buckets/:bucket': ['buckets', 'getBucket', "Read a bucket's properties", json(views.EFFECTIVE_PROPERTIES)],
+  'GET /v1/buckets/:bucket': ['buckets', 'getBucket', "Read a bucket's properties", PROPERTIES],
   'PUT /v1/buckets/:bucket': ['buckets', 'putBucket', "Replace all of a bucket's properties", CONFIRMED],
   'DELETE /v1/buckets/:bucket': ['buckets', 'deleteBucket', 'Delete a bucket with its keys and properties', DELETED],
   'GET /v1/buckets/:bucket/usage': ['buckets', 'getBucketUsage', "Count a bucket's keys and bytes", json(views.USAGE)],
