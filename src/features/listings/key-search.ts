@@ -22,7 +22,7 @@ import { isSmallPage, type Listed, type ListedKey, type ListRequest, type OwnedP
 import { GroupTally, type ListingQuorum } from './listing-quorum.ts';
 import { chooseWay, type ListingWay } from './listing-way.ts';
 import { fetchPage, type ListMethod, scanOwned, whenDurable } from './owned-keys.ts';
-import { byService, firstOf, groupsOf, partitionsIn } from './partition-groups.ts';
+import { byService, firstOf, type Group, groupedByOwners, groupsOf, partitionsIn } from './partition-groups.ts';
 
 export interface ListingDeps extends CoordinatorDeps {
   readonly ownerQueries: OwnerQueries;
@@ -59,8 +59,8 @@ interface WantedPage extends Pick<ListRequest, 'epoch' | 'range' | 'limit'> {
 export class KeySearch {
   readonly quorum: ListingQuorum;
   readonly isEventual: boolean;
-  /** Set if the listing has only this partition. */
-  private readonly only: Partition | undefined;
+  /** Set if the listing has only these partitions. */
+  private readonly only: Group | undefined;
   private readonly partitionCount: number;
   private readonly responded = new Set<NodeId>();
   readonly order: KeyOrder;
@@ -80,8 +80,8 @@ export class KeySearch {
     this.isEventual = consistencyOf(view.state, request.bucket) === 'eventual';
     this.quorum = quorumOf(view, request);
     const only = request.partition ?? (partitionKey && deps.partitionOf(partitionKey));
-    this.only = only === undefined ? undefined : partitionsOf(view, only)[0];
-    this.partitionCount = only === undefined ? view.state.ownership.length : 1;
+    this.only = only === undefined ? undefined : partitionsOf(view, only, request.partitionCount);
+    this.partitionCount = (this.only ?? view.state.ownership).length;
     this.clocks = new ClockExchange(deps);
     this.order = keyOrder(request.reverse);
     this.startMs = deps.clock.monotonicMs();
@@ -127,9 +127,9 @@ export class KeySearch {
     const { only, deps } = this;
     const view = requireView(deps);
     const zone = localZone(deps, view);
-    const isSmall = only !== undefined && isSmallPage({ partitions: [only], limit });
+    const isSmall = only !== undefined && isSmallPage({ partitions: only, limit });
     const wanted = { epoch: view.epoch, range, limit, isSmall };
-    const all = (only === undefined ? groupsOf(view) : [[only]]).map(
+    const all = (only === undefined ? groupsOf(view) : groupedByOwners(view, only)).map(
       (group) => new GroupTally(group, this.quorum, deps.plans.plan(view, firstOf(group), false), zone),
     );
     const comparesClocks = way.isClocksFirst && all.some(({ missing }) => missing > 1);
@@ -324,8 +324,13 @@ function listedFor(values: ListKeysRequest['values']): Listed {
   return values ? 'values' : 'keys';
 }
 
-export function partitionsOf({ state: { ownership } }: MembershipView, only?: number): readonly Partition[] {
-  if (only === undefined) return ownership.map((_, index) => partition(index));
-  if (only < ownership.length) return [partition(only)];
+/** All partitions, or `count` from `first` on. Errors: bad-parameter. */
+export function partitionsOf(
+  { state: { ownership } }: MembershipView,
+  first?: number,
+  count = 1,
+): readonly Partition[] {
+  if (first === undefined) return ownership.map((_, index) => partition(index));
+  if (first + count <= ownership.length) return Array.from({ length: count }, (_, at) => partition(first + at));
   throw new StoreError('bad-parameter', `partition: expected 0..${ownership.length - 1}`, { field: 'partition' });
 }

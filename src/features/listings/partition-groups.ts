@@ -3,6 +3,7 @@
 import { type Partition, partition } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
 import { groupedBy, sum } from '../../core/lists.ts';
+import { memoized } from '../../core/memoized.ts';
 import type { OnSplit } from '../../replication/coordinator/queries/query-machine.ts';
 import type { MembershipView } from '../../replication/membership/membership-view.ts';
 
@@ -19,19 +20,21 @@ const groupsByView = new WeakMap<MembershipView, readonly Group[]>();
 
 /** With three replicas, three nodes have one group, and five have at most ten. */
 export function groupsOf(view: MembershipView): readonly Group[] {
+  return memoized(groupsByView, view, () =>
+    groupedByOwners(
+      view,
+      view.state.ownership.map((_, at) => partition(at)),
+    ),
+  );
+}
+
+export function groupedByOwners(view: MembershipView, partitions: Group): readonly Group[] {
   const ownersOf = (one: Partition): string =>
     `${view
       .servingOwnersOf(one)
       .map(({ id }) => id)
       .sort()}`;
-  const groups = groupsByView.get(view) ?? [
-    ...groupedBy(
-      view.state.ownership.map((_, at) => partition(at)),
-      ownersOf,
-    ).values(),
-  ];
-  groupsByView.set(view, groups);
-  return groups;
+  return [...groupedBy(partitions, ownersOf).values()];
 }
 
 /** It stands for its group wherever only the owners matter. */

@@ -83,6 +83,8 @@ export interface ListKeysRequest extends KeyBounds {
   /** `heads`: with contexts, content types and metadata, but the values themselves may be empty. */
   readonly values: boolean | 'heads';
   readonly partition?: number | undefined;
+  /** With `partition`: how many are listed, from that one on. Default: 1. */
+  readonly partitionCount?: number | undefined;
   /** How many owners of each partition must reply. Default: see {@link ListKeysResult.isDegraded}. */
   readonly r?: CountLevel | undefined;
   readonly explain?: boolean | undefined;

@@ -32,6 +32,10 @@ const PARTITION_TOO_LARGE = 'ERR a partition has too many keys for one reply: na
 const COUNT = 10;
 /** Fraction of the request timeout after which `SCAN` returns early. */
 const SCAN_SHARE = 0.25;
+/** An owner may pass all keys of the bucket's index to list several partitions, which pays only for so many. */
+const SHARING_PARTITIONS_MIN = 8;
+/** Partitions vary in size, and a second page would cost another listing. */
+const SHARED_KEYS = 0.75 * PAGE_KEYS;
 
 /**
  * A stateless scan: the cursor is the next partition's number, so any node can continue, and no key is skipped. A reply
@@ -46,24 +50,42 @@ export async function scan(space: KeySpace, [cursor = '', ...args]: readonly str
   if (partition >= partitions) return ['0', []];
   const endMs = clock.monotonicMs() + SCAN_SHARE * limits.requestTimeoutMs;
   if (partition === 0) {
-    const first = await page(space, { pattern, type });
-    if (first.cursor === undefined) return ['0', matching(first.entries, pattern, type)];
+    const all = await page(space, { pattern, type });
+    if (all.cursor === undefined) return ['0', matching(all.entries, pattern, type)];
   }
   // Without partition keys, a partition has only its share of the keys.
   let leftBytes = hasPartitionKeys(space.bucket) ? NAMES_BYTES_MAX : Number.POSITIVE_INFINITY;
   const found: string[] = [];
+  const first = partition;
+  let listed = 0;
   do {
     const before = found.length;
-    for await (const entries of pages(space, { pattern, type, partition }))
+    // With partition keys, the sizes of some partitions say nothing about the next.
+    const fitting = hasPartitionKeys(space.bucket) ? 1 : partitionsPerListing(partition - first, listed, before, count);
+    const partitionCount = Math.min(fitting, partitions - partition);
+    for await (const entries of pages(space, { pattern, type, partition, partitionCount })) {
+      listed += entries.length;
       for (const name of matching(entries, pattern, type)) {
         leftBytes -= name.length;
         if (leftBytes < 0 && before > 0) return [String(partition), found.slice(0, before)];
         if (leftBytes < 0) throw new CommandError(PARTITION_TOO_LARGE);
         found.push(name);
       }
-    partition++;
+    }
+    partition += partitionCount;
   } while (partition < partitions && found.length < count && clock.monotonicMs() < endMs);
   return [partition === partitions ? '0' : String(partition), found];
+}
+
+/**
+ * Small partitions share a listing: as many as will probably fill a page, or the reply of `count` keys. The estimate is
+ * from the partitions that are `done`, in which `found` of the `listed` keys have matched.
+ */
+function partitionsPerListing(done: number, listed: number, found: number, count: number): number {
+  const perPage = Math.floor((done * SHARED_KEYS) / (listed + 1));
+  const perReply = Math.ceil((done * count) / (found + 1));
+  if (Math.min(perPage, perReply) < SHARING_PARTITIONS_MIN) return 1;
+  return Math.max(SHARING_PARTITIONS_MIN, Math.min(perPage, perReply - done));
 }
 
 function scanOptions(args: readonly string[]) {
@@ -84,13 +106,14 @@ interface Wanted {
   /** Set if content types are needed as well, to filter by type. */
   readonly type?: string | undefined;
   readonly partition?: number;
+  readonly partitionCount?: number;
   readonly cursor?: string | undefined;
 }
 
 /** Lists one page of keys. Errors: `quorum-impossible` if keys may be missing. */
 const page = (space: KeySpace, wanted: Wanted) => space.buckets.read(space.bucket, () => listPage(space, wanted));
 
-async function listPage({ service, buckets, bucket }: KeySpace, { pattern, type, partition, cursor }: Wanted) {
+async function listPage({ service, buckets, bucket }: KeySpace, { pattern, type, ...where }: Wanted) {
   // The store takes a prefix as text, and one that is not ASCII may end within a UTF-8 character.
   const prefix = isAscii(pattern.prefix) ? pattern.prefix : undefined;
   const timeoutMs = service.options.limits.requestTimeoutMs;
@@ -98,8 +121,7 @@ async function listPage({ service, buckets, bucket }: KeySpace, { pattern, type,
   const request: ListKeysRequest = {
     bucket,
     prefix,
-    partition,
-    cursor,
+    ...where,
     timeoutMs,
     limit: PAGE_KEYS,
     values: type === undefined ? false : 'heads',

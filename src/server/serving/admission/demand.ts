@@ -81,8 +81,9 @@ export function patchDemand(
 }
 
 export function listingDemand(request: ListKeysRequest, keys: Pick<KeyApi, 'isIndexed'>): Demand {
-  const { bucket, limit, partition } = request;
-  const isOnePartition = partition !== undefined || sharedPartitionKey(keyRange(bucket, request)) !== undefined;
+  const { bucket, limit, partition, partitionCount = 1 } = request;
+  const isOnePartition =
+    (partition !== undefined && partitionCount === 1) || sharedPartitionKey(keyRange(bucket, request)) !== undefined;
   const cost = (isOnePartition || keys.isIndexed(bucket) ? 1 : SCAN_COST) + Math.floor(limit / LISTED_KEYS_PER_SEAT);
   const isSmall = isOnePartition && partition === undefined && cost <= SMALL_COST_MAX;
   return { bucket, kind: isSmall ? 'keys' : 'listings', cost };
