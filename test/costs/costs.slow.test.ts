@@ -1,6 +1,7 @@
 /** `npm run costs -- 3 9` prints the current figures. Lower a limit whenever its figure has fallen. */
 
 import { beforeAll, describe, expect, it } from 'vitest';
+import { countBulkReads } from './bulk-reads.ts';
 import { type Costs, countCalls, countCosts } from './count-costs.ts';
 
 type ByNodes<Limit> = Readonly<Record<3 | 9, Readonly<Record<string, Limit>>>>;
@@ -47,6 +48,12 @@ const IDLE_LIMITS: ByNodes<readonly [frames: number, bytes: number]> = {
   9: { heartbeat: [26.4, 1099], raft: [5.9, 428], unchanged: [5.3, 87] },
 };
 
+/** With three nodes, a feed's snapshots send no message, so only its steps would show a cost for each partition. */
+const BULK_LIMITS: ByNodes<readonly [messages: number, steps: number]> = {
+  3: { 'feed of 10 keys until loaded': [2, 1], 'SCAN of 2,000 keys, COUNT 1000': [16, 2] },
+  9: { 'feed of 10 keys until loaded': [26, 3], 'SCAN of 2,000 keys, COUNT 1000': [82, 2] },
+};
+
 /** The lookups of a new key are mostly those of its bucket's counts: one in each partition after a checkpoint. */
 const CALL_LIMITS: Readonly<Record<string, readonly [lookups: number, checksums: number, clockReads: number]>> = {
   'PUT, new key': [1.2, 7.1, 23.2],
@@ -67,6 +74,12 @@ it('no write takes more lookups, checksums or reads of the clock than its limit'
   const calls = await countCalls();
   expect([...calls.keys()]).toEqual(Object.keys(CALL_LIMITS));
   for (const [name, figures] of calls) expectWithin(name, { ...figures }, CALL_LIMITS[name]);
+});
+
+it.each([3, 9] as const)('no read of a whole bucket costs more than its limit, with %i nodes', async (nodes) => {
+  const reads = await countBulkReads(nodes);
+  expect([...reads.keys()]).toEqual(Object.keys(BULK_LIMITS[nodes]));
+  for (const [name, cost] of reads) expectWithin(name, { ...cost }, BULK_LIMITS[nodes][name]);
 });
 
 describe.each([3, 9] as const)('with %i nodes', (nodes) => {

@@ -4,6 +4,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { Command } from 'commander';
 import { withSection } from '../../bench/docs.ts';
 import { formatTable, markdownTable, type Table } from '../../bench/report/table.ts';
+import { countBulkReads } from './bulk-reads.ts';
 import { type Costs, countCalls, countCosts, type RequestCost } from './count-costs.ts';
 import { reportGrowth } from './growth/report.ts';
 
@@ -36,6 +37,7 @@ async function reportClusters(): Promise<void> {
   const tables = Object.entries({
     'One request at a time': requestTable('alone'),
     'In a burst': requestTable('burst'),
+    'A whole bucket': await bulkTable(),
     'An idle node': idleTable(),
     'The calls of three nodes for a write': await callsTable(),
   });
@@ -78,6 +80,18 @@ function idleTable(): Table {
   return tableOf('frames / bytes in a second', ({ idle }) =>
     [...idle].map(([method, { frames, bytes }]) => [method, `${frames.toFixed(1)} / ${bytes.toFixed(0)}`]),
   );
+}
+
+async function bulkTable(): Promise<Table> {
+  const cells = new Map<Costs, (readonly [string, string])[]>();
+  for (const [at, costs] of clusters.entries()) {
+    const reads = await countBulkReads(sizes[at] ?? 0);
+    cells.set(
+      costs,
+      Array.from(reads, ([name, { messages, steps }]) => [name, `${messages} / ${steps}`]),
+    );
+  }
+  return tableOf('messages / steps', (costs) => cells.get(costs) ?? []);
 }
 
 async function callsTable(): Promise<Table> {

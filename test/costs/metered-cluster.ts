@@ -77,6 +77,7 @@ export class MeteredCluster {
   private readonly tables: MeteredTable[] = [];
   private readonly machines = new Map<NodeId, Machine>();
   private readonly world = new World(1);
+  readonly clock = simulatedClock(this.world, { offsetMs: 0, rate: 1 }, new NodeLife());
   private readonly network = new SimulatedNetwork(this.world, { message: this.count.bind(this) });
   /** By caller and id of the call. */
   private readonly openCalls = new Map<string, FrameContent>();

@@ -1,3 +1,4 @@
+import type { Clock } from '../../src/platform/contracts/ports.ts';
 import { TickBudget } from '../../src/platform/scheduling/tick-budget.ts';
 import { Session } from '../../src/server/redis/connection/session.ts';
 import { CommandRunner } from '../../src/server/redis/dispatch/command-runner.ts';
@@ -11,6 +12,8 @@ import { MemoryNodeApi } from '../../src/testing/memory-node-api.ts';
 import { httpOptions } from './http-server.ts';
 import type { InProcessCluster } from './in-process-cluster.ts';
 
+type Cluster = Pick<InProcessCluster, 'node'> & { readonly clock: Clock };
+
 export type RedisConnection = (...words: readonly string[]) => Promise<string>;
 
 /** The deadline of a command that has not waited, however late it begins. */
@@ -21,7 +24,7 @@ export const JUST_SENT = new RequestDeadline(
 );
 
 /** What the Redis connections of a running node share. */
-export function redisDepsOf(cluster: InProcessCluster, id: string): RedisServer['deps'] {
+export function redisDepsOf(cluster: Cluster, id: string): RedisServer['deps'] {
   const { api, redis } = cluster.node(id);
   const { clock } = cluster;
   const service = new Service({ ...httpOptions(new MemoryNodeApi()), api, clock, tickBudget: new TickBudget(clock) });
@@ -29,7 +32,7 @@ export function redisDepsOf(cluster: InProcessCluster, id: string): RedisServer[
 }
 
 /** A Redis connection without a socket to a running node. Replies are RESP2. */
-export function connectRedis(cluster: InProcessCluster, id: string): RedisConnection {
+export function connectRedis(cluster: Cluster, id: string): RedisConnection {
   const deps = redisDepsOf(cluster, id);
   const queue = new KeyQueue({ ...deps, written: () => {}, hasCapacity: () => true, isClientClosed: () => false });
   const origin = {
