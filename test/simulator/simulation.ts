@@ -20,6 +20,7 @@ import {
   RepairsAtRest,
   reportedDifference,
   undelivered,
+  unpulledWrite,
   watchLostFolders,
 } from './checkers/at-rest.ts';
 import { CopyWatch } from './checkers/copies.ts';
@@ -450,7 +451,7 @@ export class Simulation {
   }
 
   /** All replicas must become equal by themselves, with nobody asking for anything; and hints must be gone, of which `hints` judges. */
-  private async converge(): Promise<void> {
+  private async converge(differenceIn = () => divergence(this)): Promise<void> {
     const { rotting } = this.faults;
     const mendedMs = this.world.nowMs + DAMAGE_MS;
     while (rotting.remaining() !== undefined && this.world.nowMs < mendedMs && this.violations.length === 0) {
@@ -459,22 +460,22 @@ export class Simulation {
     const damage = rotting.remaining();
     if (damage !== undefined) return this.violated('damage', `${DAMAGE_MS} ms after the last request: ${damage}`);
     const endMs = this.world.nowMs + CONVERGENCE_MS;
-    while (this.isSettling() && this.world.nowMs < endMs && this.violations.length === 0) {
+    while (this.isSettling(differenceIn()) && this.world.nowMs < endMs && this.violations.length === 0) {
       await this.until(CONVERGENCE_LOOK_MS, () => false);
     }
     if (this.violations.length > 0) return;
     const after = `${CONVERGENCE_MS} ms after the last request`;
-    const difference = divergence(this);
+    const difference = differenceIn();
     this.tally.judged('convergence');
     const left = this.remains();
     if (difference !== undefined) this.violated('convergence', `${after}: ${difference}`);
     else if (left !== undefined) this.violated('remains', `${after}: ${left}`);
   }
 
-  private isSettling(): boolean {
+  private isSettling(difference: string | undefined): boolean {
     // What is damaged cannot be compared.
     if (this.faults.rotting.remaining() !== undefined) return true;
-    return divergence(this) !== undefined || undelivered(this).length > 0 || this.remains() !== undefined;
+    return difference !== undefined || undelivered(this).length > 0 || this.remains() !== undefined;
   }
 
   /** What waits for a clock to grow is looked through in the rounds of exchanges. */
@@ -512,8 +513,8 @@ export class Simulation {
   private async rest(): Promise<void> {
     if (this.violations.length > 0) return;
     await this.lookAtDataTypes();
-    // Owners may have dropped LWW losers since they last agreed.
-    await this.converge();
+    // Owners may have dropped LWW losers since they last agreed, in any bucket, and by writes that the others must pull.
+    await this.converge(() => divergence(this) ?? unpulledWrite(this));
     const atRest = [new RepairsAtRest(this), new CheckpointsAtRest(this)];
     this.clients.lookAgain();
     await this.until(REST_MS, () => false);

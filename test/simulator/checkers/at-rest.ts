@@ -1,5 +1,5 @@
 import { formatDot, sameDot } from '../../../src/core/causality/dot.ts';
-import { floorIncarnation, hasDot } from '../../../src/core/causality/dot-set.ts';
+import { equalDotSets, floorIncarnation, hasDot } from '../../../src/core/causality/dot-set.ts';
 import type { ClusterState } from '../../../src/core/cluster/cluster-state.ts';
 import { locationOf } from '../../../src/core/cluster/member-location.ts';
 import { type Location, machineIn } from '../../../src/core/ring/location.ts';
@@ -8,7 +8,7 @@ import { shownBy } from '../history.ts';
 import type { Plan } from '../planning/plan.ts';
 import type { Simulation } from '../simulation.ts';
 import type { Machine } from '../world/machine.ts';
-import { partitionsOf } from './remains.ts';
+import { partitionsOf, storesOf } from './remains.ts';
 import { ownedContainers, storedTombstones } from './stored-data.ts';
 
 /** A node's clock may be slow, and a time-out may be noticed a moment late. */
@@ -112,6 +112,19 @@ export function reportedDifference({ machines }: Simulation): string | undefined
     if (node === undefined || isLost) continue;
     const { partitions, unheard } = node.api.sync();
     if (partitions.length > 0 || unheard > 0) return `${id} reports ${JSON.stringify({ partitions, unheard })}`;
+  }
+  return undefined;
+}
+
+/** A write that some owner lacks, in any partition: those of the workloads' own buckets too. */
+export function unpulledWrite(simulation: Simulation): string | undefined {
+  if (simulation.plan.shape.antiEntropy === false) return undefined;
+  for (const partition of partitionsOf(simulation)) {
+    const [first, ...others] = storesOf(simulation, partition).owners;
+    if (first === undefined) continue;
+    const clock = first.store.causalClock(partition);
+    const other = others.find(({ store }) => !equalDotSets(store.causalClock(partition), clock));
+    if (other !== undefined) return `the clocks of partition ${partition} differ at ${first.id} and ${other.id}`;
   }
   return undefined;
 }

@@ -235,7 +235,7 @@ interface NamedStore {
   readonly store: Store;
 }
 
-function storesOf(simulation: Simulation, partition: Partition) {
+export function storesOf(simulation: Simulation, partition: Partition) {
   const owners: NamedStore[] = [];
   const others: NamedStore[] = [];
   for (const { id, store, isLost } of simulation.machines) {

@@ -248,6 +248,11 @@ export const PRODUCT_FAULTS: readonly NamedRun[] = [
 /** Schedules that failed although the product kept its promises. They test the checkers and the simulator. */
 export const FALSE_ALARMS: readonly NamedRun[] = [
   {
+    name: 'The rest began just as two owners had dropped LWW losers, in a partition whose clocks nothing compared.',
+    file: '578215475.json.gz',
+    failsOn: '22faebc4',
+  },
+  {
     name: 'The checker missed a deleted value, because a backup had the effect of the delete, but not yet its dot.',
     file: '843905256.json.gz',
     failsOn: '7b03377f',
