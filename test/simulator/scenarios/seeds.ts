@@ -248,6 +248,11 @@ export const PRODUCT_FAULTS: readonly NamedRun[] = [
 /** Schedules that failed although the product kept its promises. They test the checkers and the simulator. */
 export const FALSE_ALARMS: readonly NamedRun[] = [
   {
+    name: 'The search for an order gave up on eight overlapping renames of two Redis keys.',
+    file: '578215363.json.gz',
+    failsOn: '22faebc4',
+  },
+  {
     name: 'The rest began just as two owners had dropped LWW losers, in a partition whose clocks nothing compared.',
     file: '578215475.json.gz',
     failsOn: '22faebc4',

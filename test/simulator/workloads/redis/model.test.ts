@@ -39,6 +39,21 @@ it('shows the copy of a move that reports no change only until its reply', () =>
   expect(verdictOn(...lost, [8, 9, 'SCARD b', 1])).toBe('violation');
 });
 
+it('lets renames in both directions overtake each other, but leave no copy', () => {
+  const renames: readonly Line[] = [
+    [0, 1, 'SET a v', '+OK'],
+    [4, 32, 'RENAMENX a b', 1],
+    [23, 39, 'RENAME b a', '+OK'],
+    [26, 30, 'RENAMENX a b', 0],
+    [27, 33, 'RENAME b a', '+OK'],
+    [28, 41, 'RENAME a b', '+OK'],
+    [34, 37, 'RENAMENX a b', 0],
+    [36, 40, 'RENAME b a', '+OK'],
+  ];
+  expect(verdictOn(...renames, [42, 43, 'GET a', null], [44, 45, 'GET b', 'v'])).toBe('explained');
+  expect(verdictOn(...renames, [42, 43, 'GET a', 'v'], [44, 45, 'GET b', 'v'])).toBe('violation');
+});
+
 it('lets a key expire neither early nor late', () => {
   const set: Line = [0, 1, 'SETEX a 2 v', '+OK'];
   expect(verdictOn(set, [2.1, 2.2, 'GET a', 'v'], [2.3, 2.4, 'GET a', null])).toBe('explained');

@@ -250,10 +250,18 @@ class Behaviour {
         const entry = member ? this.access.apply([stepOf('SADD', member)], found)[1] : move.source.entry;
         const replaced = move.replaced ?? (member && entry === found ? undefined : current);
         const isOverwritten = move.isOverwritten || (move.replaced !== undefined && !isOwn);
-        const copied = keys.with(to, entry).watched(to, this.call.calledAt);
-        yield [copied, this.moving({ ...move, isCopied: true, replaced, isOverwritten })];
+        const undo = this.mayUndo && { replaced, isOverwritten };
+        const copied = keys.with(to, entry);
+        const watched = undo || name === 'RENAMENX' ? copied.watched(to, this.call.calledAt) : copied;
+        yield [watched, this.moving({ source: move.source, isCopied: true, ...undo })];
       }
     }
+  }
+
+  /** A move that has reported success has undone nothing. To track what it has replaced would only multiply states. */
+  private get mayUndo(): boolean {
+    const { outcome, replies } = this.call;
+    return outcome !== 'replied' || (replies[0] !== '+OK' && replies[0] !== 1);
   }
 
   /** `reply`: undefined for a rejection. */
