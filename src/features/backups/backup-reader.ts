@@ -7,11 +7,16 @@ import { type Bounds, checkedContent, EVERYTHING, metaStateKey } from '../../sto
 const ENTRIES_PER_STEP = 500;
 const STEP_BYTES = 4 << 20;
 
+export interface VerifiedEntry extends StateEntry {
+  /** The value with its checksum. */
+  readonly stored: Uint8Array;
+}
+
 /** Reads a backup, and checks each record. Errors of all methods: FatalError, if it is damaged or cannot be read. */
 export class BackupReader {
   /** `name`: what errors call the backup, such as `the backup nightly/n2`. */
   constructor(
-    private readonly stored: Pick<StateFileReader, 'get' | 'entries' | 'range'>,
+    private readonly stored: Pick<StateFileReader, 'get' | 'range'> & { entries(): Iterable<StateEntry> },
     private readonly checksum32: Checksum32,
     readonly name: string,
   ) {}
@@ -20,9 +25,7 @@ export class BackupReader {
   static ofTable(state: StateTable, checksum32: Checksum32): BackupReader {
     const stored = {
       get: (key: Uint8Array) => state.get(key),
-      *entries() {
-        yield* state.range(...EVERYTHING);
-      },
+      entries: () => state.range(...EVERYTHING),
       *range(bounds: Bounds) {
         for (const { key, value } of state.range(...bounds)) yield { key, read: () => value };
       },
@@ -52,8 +55,8 @@ export class BackupReader {
   }
 
   /** All entries in key order, a batch per event-loop tick. */
-  *entries(): Generator<readonly StateEntry[], void> {
-    let found: StateEntry[] = [];
+  *entries(): Generator<readonly VerifiedEntry[], void> {
+    let found: VerifiedEntry[] = [];
     let bytes = 0;
     try {
       for (const entry of this.stored.entries()) {
@@ -70,10 +73,10 @@ export class BackupReader {
     if (found.length > 0) yield found;
   }
 
-  private verified({ key, value: stored }: StateEntry, where = ''): StateEntry {
+  private verified({ key, value: stored }: StateEntry, where = ''): VerifiedEntry {
     const value = checkedContent(key, stored, this.checksum32);
     if (value === undefined) throw damagedBackup(this.name, `a checksum does not match${where}`);
-    return { key, value };
+    return { key, value, stored };
   }
 }
 

@@ -8,15 +8,18 @@ import { decodeHint, HINTS } from '../../replication/replica/hints/hint-format.t
 import type { Checksum32, StateEntry, StateTable, StateWrite } from '../../storage/devices.ts';
 import type { LogRecord } from '../../storage/log/log-format.ts';
 import {
-  CheckedTable,
   clockKey,
   clockValue,
+  isBefore,
+  keyPartition,
+  metaKeyText,
   metaStateKey,
   objectStateKey,
-  parseStateKey,
   readClock,
+  stateKeyKind,
+  withChecksum,
 } from '../../storage/state/state-format.ts';
-import { damagedBackup, readable } from './backup-reader.ts';
+import { damagedBackup, readable, type VerifiedEntry } from './backup-reader.ts';
 import type { BackupTotals } from './backup-stream.ts';
 
 const BATCH_ENTRIES = 8192;
@@ -29,17 +32,14 @@ const BATCH_BYTES = 8 << 20;
  * data.
  */
 export class BackupTable {
-  private readonly table: CheckedTable;
   private batch: StateWrite[] = [];
   private batchBytes = 0;
   private lastKey: Uint8Array = Buffer.alloc(0);
 
   constructor(
     private readonly state: StateTable,
-    checksum32: Checksum32,
-  ) {
-    this.table = new CheckedTable(state, checksum32);
-  }
+    private readonly checksum32: Checksum32,
+  ) {}
 
   /** Writes the records of a frame. {@link BackupTable.flush} must follow the last one. */
   async take(records: readonly LogRecord[]): Promise<void> {
@@ -53,14 +53,17 @@ export class BackupTable {
   }
 
   /** Adds entries, except those that belong to the source folder alone, such as the position in its log. */
-  async takeEntries(entries: readonly StateEntry[]): Promise<void> {
-    for (const { key, value } of entries) this.takeEntry(key, value);
+  async takeEntries(entries: readonly VerifiedEntry[]): Promise<void> {
+    for (const { key, stored } of entries) if (stateKeyKind(key) !== 'own') this.putStored(key, stored);
     if (this.isFull) await this.flush();
   }
 
-  /** Like {@link BackupTable.takeEntries}, but without waiting: the caller must check {@link BackupTable.isFull}. */
-  takeEntry(key: Uint8Array, value: Uint8Array): void {
-    if (parseStateKey(key).kind !== 'own') this.put(key, value);
+  /** Adds a value that has its checksum, without a copy. The caller must check {@link BackupTable.isFull}. */
+  putStored(key: Uint8Array, stored: Uint8Array | undefined): void {
+    const isLast = stored !== undefined && isBefore(this.lastKey, key);
+    if (isLast) this.lastKey = key;
+    this.batch.push({ key, value: stored, isLast });
+    this.batchBytes += key.length + (stored?.length ?? 0);
   }
 
   get isFull(): boolean {
@@ -80,10 +83,7 @@ export class BackupTable {
   }
 
   private put(key: Uint8Array, value: Uint8Array | undefined): void {
-    const isLast = value !== undefined && Buffer.compare(key, this.lastKey) > 0;
-    if (isLast) this.lastKey = key;
-    this.batch.push({ ...this.table.entry(key, value), isLast });
-    this.batchBytes += key.length + (value?.length ?? 0);
+    this.putStored(key, value && withChecksum(key, value, this.checksum32));
   }
 }
 
@@ -112,20 +112,20 @@ export class BackupVerifier implements BackupTotals {
   }
 
   private verify(key: Uint8Array, value: Uint8Array): boolean {
-    const parsed = parseStateKey(key);
-    if (parsed.kind === 'clock') {
+    const kind = stateKeyKind(key);
+    if (kind === 'clock') {
       const causalClock = readClock(value);
-      this.clocks.set(parsed.partition, causalClock);
+      this.clocks.set(keyPartition(key), causalClock);
       this.noteIncarnations(causalClock);
-    } else if (parsed.kind === 'object') {
-      const causalClock = this.clockOf(parsed.partition);
+    } else if (kind === 'object') {
+      const causalClock = this.clockOf(keyPartition(key));
       if (causalClock.length === 0) return false;
       this.objects++;
       const { siblings, context } = decodeContainer(value);
       if (!siblings.every(({ dot }) => hasDot(causalClock, dot)))
-        throw damagedBackup(this.name, `the clock of partition ${parsed.partition} does not cover a stored write`);
+        throw damagedBackup(this.name, `the clock of partition ${keyPartition(key)} does not cover a stored write`);
       this.noteIncarnations(context);
-    } else if (parsed.kind === 'meta' && parsed.key.startsWith(HINTS)) {
+    } else if (kind === 'meta' && metaKeyText(key).startsWith(HINTS)) {
       const { dots, container } = decodeHint(value).writes;
       this.noteIncarnations([...dots, ...container.context, ...container.siblings.map(({ dot }) => dot)]);
     }

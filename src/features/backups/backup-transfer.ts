@@ -4,8 +4,8 @@ import { FatalError } from '../../platform/contracts/errors.ts';
 import type { MetaChange } from '../../platform/contracts/ports.ts';
 import { CatchUp } from '../../replication/membership/joining/catch-up.ts';
 import { BACKUP, storedIdentity } from '../../replication/membership/joining/data-folder.ts';
-import type { Checksum32, StateEntry, StateTable } from '../../storage/devices.ts';
-import { BackupReader, damagedBackup } from './backup-reader.ts';
+import type { Checksum32, StateTable } from '../../storage/devices.ts';
+import { BackupReader, damagedBackup, type VerifiedEntry } from './backup-reader.ts';
 import {
   type BackupMetadata,
   type BackupTotals,
@@ -99,7 +99,7 @@ export function requireComplete({ name }: BackupReader, { objects }: BackupTotal
 async function readThrough(
   source: BackupReader,
   step: Step,
-  take: (entries: readonly StateEntry[]) => Promise<void> = () => Promise.resolve(),
+  take: (entries: readonly VerifiedEntry[]) => Promise<void> = () => Promise.resolve(),
 ): Promise<BackupTotals> {
   const check = new BackupVerifier(source.name);
   for (const entries of source.entries()) {

@@ -4,7 +4,7 @@ import type { ObjectKey, Partition } from '../../core/ids.ts';
 import type { Hashes } from '../../platform/system/hash.ts';
 import { decodeHint, encodeHint, HINTS, parseHintKey } from '../../replication/replica/hints/hint-format.ts';
 import type { Checksum32, StateEntry, StateTable } from '../../storage/devices.ts';
-import { clockValue, parseStateKey } from '../../storage/state/state-format.ts';
+import { clockValue, isBefore, parseStateKey, withChecksum } from '../../storage/state/state-format.ts';
 import type { BackupReader } from './backup-reader.ts';
 import { BackupTable, BackupVerifier } from './backup-table.ts';
 import { requireComplete, type Step } from './backup-transfer.ts';
@@ -38,26 +38,33 @@ export async function mergeBackups(
   step: Step,
 ): Promise<void> {
   const split = new SplitPartitions(plan.partitions, plan.splitFactor, hash64);
-  const inputs = folders.map((folder) => new MergeInput(folder, plan, split, checksum32));
+  const inputs = folders.map((folder) => new MergeInput(folder, plan, checksum32));
   /** For each partition, the dots that any of the backups has seen. */
   const clocks = new Map<Partition, DotSet>();
-  const putAll = (partition: Partition, key: Uint8Array, value: Uint8Array | undefined): void => {
-    for (const input of inputs) if (input.holds(partition)) input.put(key, value);
+  const put = (receivers: readonly MergeInput[], key: Uint8Array, value: Uint8Array | undefined): void => {
+    if (value === undefined) return;
+    for (const entry of split.entriesFor({ key, value })) {
+      const stored = withChecksum(entry.key, entry.value, checksum32);
+      for (const { target } of receivers) target.putStored(entry.key, stored);
+    }
   };
+  const holders = (partition: Partition) => inputs.filter((input) => input.holds(partition));
   let keys = 0;
   for (let key = firstKey(inputs); key !== undefined; key = firstKey(inputs)) {
     const parsed = parseStateKey(key);
     const values = inputs.map((input) => input.take(key));
     if (parsed.kind === 'meta') {
-      for (const [i, input] of inputs.entries()) input.put(key, input.restoredRecord(parsed.key, values[i]));
+      for (const [i, input] of inputs.entries()) put([input], key, input.restoredRecord(parsed.key, values[i]));
     } else if (parsed.kind === 'clock') {
       const causalClock = inputs.map((input) => input.check.clockOf(parsed.partition)).reduce(union);
       clocks.set(parsed.partition, causalClock);
-      putAll(parsed.partition, key, clockValue(causalClock));
+      put(holders(parsed.partition), key, clockValue(causalClock));
     } else if (parsed.kind === 'object') {
-      const copies = inputs.flatMap((input, i) => input.copyOf(parsed.partition, parsed.key, values[i]) ?? []);
+      const copies = inputs
+        .map((input, i) => input.copyOf(parsed.partition, parsed.key, values[i]))
+        .filter((copy) => copy !== undefined);
       const merged = mergeCopies(plan.state, parsed.key, copies, clocks.get(parsed.partition) ?? EMPTY_DOTS);
-      if (!isEmptyContainer(merged)) putAll(parsed.partition, key, Uint8Array.from(encodeContainer(merged)));
+      if (!isEmptyContainer(merged)) put(holders(parsed.partition), key, encodeContainer(merged));
     }
     const full = inputs.filter(({ target }) => target.isFull);
     if (full.length > 0) await Promise.all(full.map(({ target }) => target.flush()));
@@ -70,7 +77,7 @@ export async function mergeBackups(
 function firstKey(inputs: readonly MergeInput[]): Uint8Array | undefined {
   let first: Uint8Array | undefined;
   for (const { next } of inputs)
-    if (next !== undefined && (first === undefined || Buffer.compare(next.key, first) < 0)) first = next.key;
+    if (next !== undefined && (first === undefined || isBefore(next.key, first))) first = next.key;
   return first;
 }
 
@@ -90,7 +97,6 @@ class MergeInput {
   constructor(
     private readonly folder: RestoredFolder,
     private readonly plan: RestoredCluster,
-    private readonly split: SplitPartitions,
     checksum32: Checksum32,
   ) {
     this.contribution = new Contribution(plan.state, folder.metadata.copiedIn);
@@ -103,7 +109,7 @@ class MergeInput {
   /** Consumes the value of the key, which must not come after the next one. Undefined if there is no valid one. */
   take(key: Uint8Array): Uint8Array | undefined {
     const { next } = this;
-    if (next === undefined || Buffer.compare(next.key, key) !== 0) return undefined;
+    if (next === undefined || isBefore(key, next.key)) return undefined;
     this.next = this.entries.next().value;
     return this.check.take(next) ? next.value : undefined;
   }
@@ -125,11 +131,6 @@ class MergeInput {
   /** Whether the folder gets the partition. The node may own one that its backup lacks. */
   holds(partition: Partition): boolean {
     return this.check.clockOf(partition).length > 0 || this.plan.owns(this.folder.identity.node, partition);
-  }
-
-  put(key: Uint8Array, value: Uint8Array | undefined): void {
-    if (value === undefined) return;
-    for (const entry of this.split.entriesFor({ key, value })) this.target.takeEntry(entry.key, entry.value);
   }
 
   async finish(): Promise<void> {

@@ -34,8 +34,9 @@ export class SplitPartitions {
   }
 
   entriesFor({ key, value }: StateEntry): readonly StateEntry[] {
+    if (this.splitFactor === 1) return [{ key, value }];
     const parsed = parseStateKey(key);
-    if (this.splitFactor === 1 || parsed.kind === 'own') return [{ key, value }];
+    if (parsed.kind === 'own') return [{ key, value }];
     if (parsed.kind === 'clock')
       return childrenOf(parsed.partition, this.splitFactor).map((child) => ({ key: clockKey(child), value }));
     if (parsed.kind === 'object') return [{ key: objectStateKey(this.partitionOf(parsed.key), parsed.key), value }];

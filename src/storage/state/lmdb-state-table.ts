@@ -74,17 +74,21 @@ export class LmdbStateTable implements CountedTable {
     readonly copyOnWrite: CopyOnWrite,
     readonly retries: CommitRetries,
     file: FileHandle,
+    private readonly isOffline: boolean,
   ) {
     this.workarounds = new FreeListWorkarounds(() => this.rewriteRecord(), retries);
     this.largeValues = new LargeValues(file, () => void this.coldReads.errors++);
   }
 
-  /** `isNew`: nothing was ever stored. A transaction with up to `removals` removals succeeds even on a full disk. */
+  /**
+   * `isNew`: nothing was ever stored. A transaction with up to `removals` removals succeeds even on a full disk.
+   * `isOffline`: for a tool, which reads the whole file, and whose writes may block.
+   */
   static async open(
     folder: string,
     isNew: boolean,
     removals: number,
-    { name = STATE_FILE, isReadWhole = false, retries = { count: 0 } } = {},
+    { name = STATE_FILE, isOffline = false, retries = { count: 0 } } = {},
   ): Promise<LmdbStateTable> {
     await mkdir(folder, { recursive: true, mode: PRIVATE_FOLDER });
     const path = join(folder, name);
@@ -99,14 +103,23 @@ export class LmdbStateTable implements CountedTable {
         overlappingSync: false,
         eventTurnBatching: false,
         // lmdb-js documents this option, but its types lack it.
-        ...{ noReadAhead: !isReadWhole },
+        ...{ noReadAhead: !isOffline },
         mapSize: MAP_BYTES,
         maxDbs: 1,
         maxReaders: 32,
       }),
     );
     const copyOnWrite = await copyOnWriteOf(path);
-    return new LmdbStateTable(path, database, fileBytes, removals, copyOnWrite, retries, await openFile(path));
+    return new LmdbStateTable(
+      path,
+      database,
+      fileBytes,
+      removals,
+      copyOnWrite,
+      retries,
+      await openFile(path),
+      isOffline,
+    );
   }
 
   /** Copies the value to Node's shared slab. `getBinary` would allocate an array: 1 us more, of 2.6 per read. */
@@ -195,15 +208,18 @@ export class LmdbStateTable implements CountedTable {
   private async transact(batch: readonly StateWrite[]): Promise<readonly boolean[]> {
     const checks: Promise<boolean>[] = [];
     try {
-      const committed = this.database.batch(() => {
+      const writeAll = (): void => {
         for (const { key, value, isLast, onMissing } of batch) {
           if (onMissing !== undefined) checks.push(this.database.ifNoExists(key, doNothing));
           if (value === undefined) this.database.remove(key);
+          else if (!isLast) this.database.put(key, value);
+          else if (this.isOffline) this.database.putSync(key, value, { append: true });
           // An append has a promise of its own, which rejects with the batch.
-          else if (isLast) this.database.put(key, value, APPEND).catch(doNothing);
-          else this.database.put(key, value);
+          else this.database.put(key, value, APPEND).catch(doNothing);
         }
-      });
+      };
+      // Handing each append to LMDB's thread takes more processor time than the append itself.
+      const committed = this.isOffline ? this.database.transactionSync(writeAll) : this.database.batch(writeAll);
       const [, areMissing] = await Promise.all([committed, Promise.all(checks)]);
       this.largeValues.forgetPages();
       return areMissing;

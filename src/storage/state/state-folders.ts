@@ -164,7 +164,7 @@ async function fillTables<T>(
   const states: StateTable[] = [];
   try {
     await inEach(folders, async (folder) => {
-      states.push(await LmdbStateTable.open(join(folder, INCOMPLETE), true, 0, { isReadWhole: true }));
+      states.push(await LmdbStateTable.open(join(folder, INCOMPLETE), true, 0, { isOffline: true }));
     });
     return await fill(states);
   } catch (error) {

@@ -86,12 +86,18 @@ export type StateKey =
   | { readonly kind: 'object'; readonly partition: Partition; readonly key: ObjectKey }
   | { readonly kind: 'own' };
 
-/** Parses a key of the table. `own`: records that the store keeps for itself. */
+/** `own`: records that the store keeps for itself. */
+export function stateKeyKind(key: Uint8Array): StateKey['kind'] {
+  if (key[0] === OBJECTS) return 'object';
+  if (key[0] === CLOCKS) return 'clock';
+  return key[0] === META ? 'meta' : 'own';
+}
+
 export function parseStateKey(key: Uint8Array): StateKey {
-  if (key[0] === CLOCKS) return { kind: 'clock', partition: keyPartition(key) };
-  if (key[0] === META) return { kind: 'meta', key: metaKeyText(key) };
-  if (key[0] === OBJECTS) return { kind: 'object', partition: keyPartition(key), key: objectKeyText(key) };
-  return { kind: 'own' };
+  const kind = stateKeyKind(key);
+  if (kind === 'object') return { kind, partition: keyPartition(key), key: objectKeyText(key) };
+  if (kind === 'clock') return { kind, partition: keyPartition(key) };
+  return kind === 'meta' ? { kind, key: metaKeyText(key) } : { kind };
 }
 
 export function keyPartition(key: Uint8Array): Partition {
@@ -385,11 +391,7 @@ export class CheckedTable {
 
   /** Encodes an entry. The value is copied, but the key must not change until the entry is written. */
   entry(key: Uint8Array, value: Uint8Array | undefined): StateWrite {
-    if (value === undefined) return { key, value: undefined };
-    const stored = Buffer.allocUnsafe(value.length + CHECKSUM_BYTES);
-    stored.set(value);
-    stored.writeUInt32LE(checksumOf(key, value, this.checksum32), value.length);
-    return { key, value: stored };
+    return { key, value: value && withChecksum(key, value, this.checksum32) };
   }
 
   private verified(key: Uint8Array, stored: Uint8Array): Uint8Array | undefined {
@@ -397,6 +399,14 @@ export class CheckedTable {
     if (content === undefined) this.damage.onBadChecksum({ key, value: stored });
     return content;
   }
+}
+
+/** A copy of the value, as the table stores it. */
+export function withChecksum(key: Uint8Array, value: Uint8Array, checksum32: Checksum32): Uint8Array {
+  const stored = Buffer.allocUnsafe(value.length + CHECKSUM_BYTES);
+  stored.set(value);
+  stored.writeUInt32LE(checksumOf(key, value, checksum32), value.length);
+  return stored;
 }
 
 /** A stored value without its checksum. Undefined if that does not match. */
