@@ -26,6 +26,8 @@ const COMMON_JS_BANNER = `'use strict';
 const { clearTimeout, setImmediate, setTimeout } = require('node:timers');
 const { TextDecoder } = require('node:util');
 const moduleUrl = require('node:url').pathToFileURL(__filename).href;`;
+const PROGRAM_BANNER = `import { createRequire as createPackageRequire } from 'node:module';
+const requirePackage = createPackageRequire(import.meta.url);`;
 
 // In a clone, each `npx quorate` runs the script `prepare`. That must not replace the files of running nodes.
 const isNpx = process.env.npm_command === 'exec' && process.env.npm_lifecycle_event === 'prepare';
@@ -40,6 +42,7 @@ const { build } = await import('esbuild');
 rmSync('dist', { recursive: true, force: true });
 compile();
 copyLua();
+await describeRoutes();
 await convertToCommonJs();
 await bundleUi();
 await bundleProgram();
@@ -68,6 +71,14 @@ function copyLua() {
   cpSync(LUA, join('dist', LUA), { recursive: true });
   for (const file of ['dist/redis_lua.wasm', 'LICENSE', 'THIRD_PARTY_NOTICES.md'])
     cpSync(join('node_modules/lua-redis-wasm', file), join('dist', LUA, 'vendor', basename(file)));
+}
+
+/** Writes the OpenAPI document, so that a node need not load its schemas. */
+async function describeRoutes() {
+  const { createApp } = await import('../dist/src/server/http/app.js');
+  const { openApiDocument } = await import('../dist/src/server/http/openapi/openapi-document.js');
+  const { version } = JSON.parse(readFileSync('package.json', 'utf8'));
+  writeFileSync('dist/src/openapi.json', JSON.stringify(openApiDocument(createApp('').routes, version)));
 }
 
 /**
@@ -150,10 +161,26 @@ async function bundleProgram() {
     splitting: true,
     chunkNames: 'main-[name]-[hash]',
     sourcemap: true,
-    packages: 'external',
+    plugins: [requirePackages()],
+    banner: { js: PROGRAM_BANNER },
     platform: 'node',
     format: 'esm',
     target: 'node20',
   });
   chmodSync('dist/src/main.js', 0o755);
+}
+
+/**
+ * Keeps packages out of the bundle, and loads them with `require`. An import reads each file through the thread pool,
+ * and parses CommonJS twice. An import of `node:http` also evaluates its getters, which load a WebSocket client.
+ */
+function requirePackages() {
+  const namespace = 'required';
+  const setup = ({ onResolve, onLoad }) => {
+    onResolve({ filter: /^node:http$|^(@[\w-]+\/)?[\w-]+(\/|$)/ }, ({ path, kind }) =>
+      kind === 'entry-point' ? undefined : { path, namespace },
+    );
+    onLoad({ filter: /./, namespace }, ({ path }) => ({ contents: `module.exports = requirePackage('${path}');` }));
+  };
+  return { name: 'require-packages', setup };
 }

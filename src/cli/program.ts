@@ -1,7 +1,4 @@
-import { Command, CommanderError, Option } from 'commander';
-import { ClientError, hasCode } from '../client/client-error.ts';
-import { FatalError } from '../platform/contracts/errors.ts';
-import { rejectPlugNPlay } from '../platform/system/plug-n-play.ts';
+import type { Command } from 'commander';
 import { addApi } from './admin/api-command.ts';
 import { addBucket } from './admin/bucket-command.ts';
 import { addBuckets } from './admin/buckets-command.ts';
@@ -16,56 +13,16 @@ import type { RestoreOptions } from './backup/restore-command.ts';
 import { addCatchUp } from './catch-up-command.ts';
 import { addClusterCommands, addDataCommands } from './data/client-commands.ts';
 import { addCrdtCommands } from './data/crdt-commands.ts';
-import { EXIT, type ExitWith } from './exit-codes.ts';
+import type { ExitWith } from './exit-codes.ts';
 import { count } from './option-values.ts';
 import { remote } from './remote-command.ts';
 import type { InitOptions } from './start/init-command.ts';
-import type { RunNode } from './start/node-process.ts';
 import type { StartOptions } from './start/start-command.ts';
-import { say, tolerateOutputErrors } from './terminal.ts';
+import { type CliDeps, startProgram } from './start-program.ts';
 
-export interface CliDeps {
-  readonly runNode: RunNode;
-  readonly version: string;
-}
-
-const QUORUM_CODES: ReadonlySet<string> = new Set([
-  'quorum-not-met',
-  'quorum-impossible',
-  'deadline-exceeded',
-  'incomplete',
-]);
-
-/** Runs a command line (without node and script), and returns the exit code. All errors are printed to stderr. */
-export async function runCli(args: readonly string[], deps: CliDeps): Promise<number> {
-  tolerateOutputErrors();
-  let code: number = EXIT.ok;
-  const exitWith: ExitWith =
-    (command) =>
-    async (...values) => {
-      code = await command(...values);
-    };
-  try {
-    await allCommands(deps, exitWith).parseAsync(args, { from: 'user' });
-    return code;
-  } catch (error) {
-    return failed(error);
-  }
-}
-
-const STORING_COMMANDS = ['start', 'init', 'backup', 'restore', 'recover', 'bench'];
-
-export function allCommands({ runNode, version }: CliDeps, exitWith: ExitWith): Command {
-  const program = new Command('quorate')
-    .description('A leaderless, replicated key-value store.')
-    .version(version)
-    .exitOverride()
-    .configureOutput({ outputError: (text, write) => write(`quorate: ${oneLine(text)}\n`) })
-    .hook('preAction', (_, command) => {
-      if (STORING_COMMANDS.includes(command.name()) || 'output' in command.opts()) rejectPlugNPlay();
-    });
-  program.commandsGroup('Getting started:').helpCommand(true);
-  addStart(program, runNode, exitWith);
+export function allCommands(deps: CliDeps, exitWith: ExitWith): Command {
+  const program = startProgram(deps, exitWith);
+  addInit(program, exitWith);
   addStatus(program, exitWith);
 
   program.commandsGroup('Keys and buckets:');
@@ -99,28 +56,8 @@ export function allCommands({ runNode, version }: CliDeps, exitWith: ExitWith): 
   return program;
 }
 
-function oneLine(text: string): string {
-  return text
-    .trim()
-    .replace(/^error: /, '')
-    .replace(/\n/g, ' ');
-}
-
 /** These commands load their modules only when they run, since configuration, storage and others take time to load. */
-function addStart(program: Command, runNode: RunNode, exitWith: ExitWith): void {
-  const logLevel = new Option(
-    '--log-level <level>',
-    'log this level and above; default: info with --node, otherwise warn',
-  );
-  program
-    .command('start')
-    .description('run one node or, without --node, all nodes of the file on this machine')
-    .option('--config <file>', 'the cluster file; default: cluster.yaml here, otherwise the packaged one')
-    .option('--node <id>', 'the node to run')
-    .addOption(logLevel.choices(['debug', 'info', 'warn', 'error']))
-    .action(
-      exitWith(async (options: StartOptions) => (await import('./start/start-command.ts')).start(options, runNode)),
-    );
+function addInit(program: Command, exitWith: ExitWith): void {
   program
     .command('init')
     .description('write an example cluster.yaml, with three nodes on this machine')
@@ -211,24 +148,4 @@ function addBench(program: Command, exitWith: ExitWith): void {
     .helpOption(false)
     .allowUnknownOption()
     .action(exitWith(async (args: readonly string[]) => (await import('./bench-command.ts')).bench(args)));
-}
-
-function failed(error: unknown): number {
-  // Commander has already printed its own errors. Help and version are not errors.
-  if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.ok : EXIT.usage;
-  if (error instanceof FatalError || error instanceof ClientError) {
-    say(error.message);
-    if (hasCode(error, 'https-required'))
-      say('run the command in the folder with the cluster.yaml of this cluster, or name that file with --config');
-    return error instanceof FatalError ? error.exitCode : clientExitCode(error);
-  }
-  say(error instanceof Error ? (error.stack ?? error.message) : String(error));
-  return EXIT.bug;
-}
-
-function clientExitCode({ code, problem }: ClientError): number {
-  if (QUORUM_CODES.has(code)) return EXIT.quorumNotMet;
-  // The client rejected the key, bucket or URL before sending anything.
-  const isUsage = problem.status === undefined && code.startsWith('bad-');
-  return isUsage ? EXIT.usage : EXIT.error;
 }

@@ -4,7 +4,7 @@
  */
 
 import { setSignalDefaults } from '../../src/cli/process-signals.ts';
-import { runCli } from '../../src/cli/program.ts';
+import { runCli } from '../../src/cli/run-cli.ts';
 import { invariant } from '../../src/core/invariant.ts';
 import type { ClusterConfig } from '../../src/platform/config/cluster-config.ts';
 import { nodeOf } from '../../src/platform/config/load-config.ts';

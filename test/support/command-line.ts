@@ -1,5 +1,5 @@
 import { Readable, Writable } from 'node:stream';
-import { runCli } from '../../src/cli/program.ts';
+import { runCli } from '../../src/cli/run-cli.ts';
 import type { Finished } from './child-process.ts';
 
 /** The last command: they share the streams of this process, so each waits for the one before. */

@@ -94,7 +94,7 @@ const detailOf = (response: TestResponse): unknown => (response.json() as { deta
 const isServed = ({ status }: TestResponse): boolean => status !== 401 && status !== 403;
 
 test('every method of every path is in the table', async () => {
-  const paths = createApp().routes.map(({ path }) => path.replace(':key{.+}', 'eu/7'));
+  const paths = createApp('').routes.map(({ path }) => path.replace(':key{.+}', 'eu/7'));
   expect(new Set(paths)).toEqual(new Set(['/*', ...Object.keys(NEEDS)]));
   for (const [path, methods] of Object.entries(NEEDS)) {
     const { status, headers } = await http.request('OPTIONS', path.replace(':bucket', 'carts'), bearer(OPERATOR));

@@ -31,15 +31,13 @@ import {
 import { onError } from './response/error-response.ts';
 import { JSON_TYPE, METHODS } from './response/representations.ts';
 
-/** Every HTTP route of a node. */
-export function createApp(): Hono<Environment> {
+/** Every HTTP route of a node. `description`: the OpenAPI document, which the build generates from these routes. */
+export function createApp(description: string): Hono<Environment> {
   const app = new Hono<Environment>({
     router: new RegExpRouter(),
     // Routes by the path as it was sent. A URL would resolve `..`, by which a request could evade its token's prefix.
     getPath: (_request, options) => (options?.env === undefined ? '/' : withPlaceholders(options.env.ctx)),
   });
-  // Generated for the first request, so that a node starts no later for it.
-  let description: Promise<string> | undefined;
   return (
     app
       .use(checkHead)
@@ -57,11 +55,7 @@ export function createApp(): Hono<Environment> {
       .route('/', bucketRoutes)
       .route('/', clusterRoutes)
       .route('/', tokenRoutes)
-      .get('/v1/openapi.json', allow('token'), accept(), async (c) => {
-        const { openApiDocument } = await import('./openapi/openapi-document.ts');
-        description ??= openApiDocument(app.routes, c.env.http.options.version).then(JSON.stringify);
-        return c.body(await description, 200, { 'Content-Type': JSON_TYPE });
-      })
+      .get('/v1/openapi.json', allow('token'), accept(), (c) => c.body(description, 200, { 'Content-Type': JSON_TYPE }))
       .notFound((c) => onError(wrongMethod(app, c) ?? unknownPath(c.env.ctx.area), c))
       .onError(onError)
   );

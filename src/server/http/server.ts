@@ -1,3 +1,5 @@
+import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { createServer, type Server, type Socket } from 'node:net';
 import { httpUrl } from '../../core/text/http-url.ts';
 import { cannotListen, StoreError } from '../../platform/contracts/errors.ts';
@@ -37,7 +39,7 @@ export class HttpServer {
   private readonly adopted = new Set<Socket>();
   /** The number of open sockets, whoever accepted them and whatever their protocol. */
   private sockets = 0;
-  private readonly app = createApp();
+  private readonly app = createApp(readFileSync(createRequire(import.meta.url).resolve('#openapi'), 'utf8'));
   private pollTimer: NodeJS.Timeout | undefined;
   private rights: unknown;
   /** Whether there may be stalled clients. False once none was found, until the next check. */

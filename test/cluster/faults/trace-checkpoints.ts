@@ -4,7 +4,7 @@
  * preload, because main.js is a bundle with its own copy of the class.
  */
 import { writeSync } from 'node:fs';
-import { runCli } from '../../../src/cli/program.ts';
+import { runCli } from '../../../src/cli/run-cli.ts';
 import { runNode } from '../../../src/node/run-node.ts';
 import { productVersion } from '../../../src/platform/system/product-version.ts';
 import { Checkpointer } from '../../../src/storage/checkpoint.ts';

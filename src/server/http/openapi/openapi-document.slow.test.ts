@@ -51,9 +51,9 @@ describe('the description', () => {
     }
   });
 
-  test('cannot be generated while a route is missing from it', async () => {
-    const app = createApp().get('/v1/new', (c) => c.body(null));
-    await expect(openApiDocument(app.routes, '1')).rejects.toThrow('GET /v1/new has no row');
+  test('cannot be generated while a route is missing from it', () => {
+    const app = createApp('').get('/v1/new', (c) => c.body(null));
+    expect(() => openApiDocument(app.routes, '1')).toThrow('GET /v1/new has no row');
   });
 
   test('has only request headers that the server reads', () => {

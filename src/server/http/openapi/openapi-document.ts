@@ -1,6 +1,5 @@
 /** Generates the OpenAPI 3.1 description. A node loads this folder only when a client asks for it. */
 
-import { setImmediate as nextTick } from 'node:timers/promises';
 import type { RouterRoute } from 'hono/types';
 import { z } from 'zod';
 import { memoized } from '../../../core/memoized.ts';
@@ -31,13 +30,11 @@ const PROBLEM_RESPONSE: OperationResponse = {
 };
 
 /** `routes`: those of the Hono application. */
-export async function openApiDocument(routes: readonly RouterRoute[], version: string): Promise<object> {
+export function openApiDocument(routes: readonly RouterRoute[], version: string): object {
   const operations = [...KEY_OPERATIONS, ...adminOperations(routes)];
   const schemas = new SchemaConverter();
   const paths: Record<string, object> = {};
   for (const operation of operations) {
-    // Lets the node serve other requests meanwhile.
-    await nextTick();
     const { path, method } = operation;
     paths[path] = { ...paths[path], [method.toLowerCase()]: operationObject(operation, schemas) };
   }

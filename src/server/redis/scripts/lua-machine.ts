@@ -4,7 +4,7 @@
  */
 
 import { Instance, Module, type WasmModule } from '../../../platform/system/web-assembly.ts';
-import { interpreterModule, LOAD, PROTECTED, preludeChunks } from './lua-prelude.ts';
+import { INTERPRETER, LOAD, PRELUDE, PROTECTED } from './lua-prelude.ts';
 import { encodeArgs } from './lua-values.ts';
 import { metered, STEPS } from './metered-module.ts';
 import { withRedisRandom } from './redis-random.ts';
@@ -160,7 +160,7 @@ export class LuaMachine {
     if (flags.length !== PROTECTED.length || flags.some(([flag]) => flag !== 1))
       throw new Error('Lua tables have an unexpected memory layout');
     for (const flag of flags) flag[0] = 0;
-    for (const chunk of preludeChunks()) {
+    for (const chunk of PRELUDE) {
       const reply = this.evaluate(LOAD, encodeArgs(chunk), 0);
       if (reply.some((byte) => byte !== 0))
         throw new Error(`the prelude of Lua has failed: ${reply.toString('latin1')}`);
@@ -216,5 +216,5 @@ const isEmpty = (memory: Uint8Array, at: number): boolean =>
 
 /** Takes some milliseconds, so it is called for the first script. */
 export function loadLua(): LuaMachine {
-  return new LuaMachine(new Module(metered(interpreterModule(), withRedisRandom)));
+  return new LuaMachine(new Module(metered(INTERPRETER, withRedisRandom)));
 }

@@ -1,4 +1,7 @@
-/** The Lua code that runs once, before all scripts, and replaces what the interpreter does differently from Redis. */
+/**
+ * The Lua code that runs once, before all scripts, and replaces what the interpreter does differently from Redis. All
+ * files are read at the start, because an upgrade may replace them before the first script.
+ */
 
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -9,18 +12,17 @@ import { DEPTH_MAX } from './lua-values.ts';
 const luaFile = (name: string): Buffer => readFileSync(assetUrl(`server/redis/scripts/lua/${name}`));
 
 /** Only the build has this file. `imports` in package.json finds it there, also for tests that run the sources. */
-export const interpreterModule = (): Buffer => readFileSync(createRequire(import.meta.url).resolve('#lua-interpreter'));
+export const INTERPRETER = readFileSync(createRequire(import.meta.url).resolve('#lua-interpreter'));
 
-/** Returns the `ARGV` of {@link LOAD} for each file, in order. */
-export function preludeChunks(): readonly (readonly string[])[] {
-  const chunk = (name: string, ...args: readonly unknown[]) => [luaFile(name).toString('latin1'), ...args.map(String)];
-  return [
-    chunk('random.lua'),
-    chunk('struct.lua'),
-    chunk('redis-api.lua', REDIS_VERSION, versionNumber(REDIS_VERSION), DEPTH_MAX),
-    chunk('wide-integers.lua'),
-  ];
-}
+const chunk = (name: string, ...args: readonly unknown[]) => [luaFile(name).toString('latin1'), ...args.map(String)];
+
+/** The `ARGV` of {@link LOAD} for each file, in order. */
+export const PRELUDE: readonly (readonly string[])[] = [
+  chunk('random.lua'),
+  chunk('struct.lua'),
+  chunk('redis-api.lua', REDIS_VERSION, versionNumber(REDIS_VERSION), DEPTH_MAX),
+  chunk('wide-integers.lua'),
+];
 
 /** Encodes each part of the version as one byte. */
 function versionNumber(version: string): number {
