@@ -1,4 +1,4 @@
-/** Generates the OpenAPI 3.1 description. A node loads this folder only when a client asks for it. */
+/** Generates the OpenAPI 3.1 description. Only the build loads this folder. */
 
 import type { RouterRoute } from 'hono/types';
 import { z } from 'zod';
