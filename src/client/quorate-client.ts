@@ -461,7 +461,8 @@ export class QuorateClient extends ClusterAdmin {
    */
   async list(bucket: string, options: ListOptions = {}): Promise<ListPage> {
     checkOptions(options, 'list');
-    return this.listAs(bucket, options, 'application/json', (response) => listPage(response, bucket));
+    const accept = options.values ? 'application/msgpack, application/json;q=0.5' : 'application/json';
+    return this.listAs(bucket, options, accept, (response) => listPage(response, bucket));
   }
 
   private listAs<Page extends ScannedPage>(

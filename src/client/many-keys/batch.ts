@@ -1,4 +1,3 @@
-import { unpack } from 'msgpackr';
 import { bufferOf, isWellFormed } from '../../core/bytes.ts';
 import { stringifyExact, trackRounding } from '../../core/text/exact-json.ts';
 import type { CrdtType } from '../../core/versions/version.ts';
@@ -17,15 +16,7 @@ import { contextOf, optionsFor, sentConditions, valueContext } from '../conditio
 import { definedFields } from '../defined-fields.ts';
 import { checkBucketAndKey } from '../object-path.ts';
 import { patchText, type SentPatch } from '../patches.ts';
-import {
-  badResponse,
-  detailsIn,
-  type Fields,
-  fieldsOf,
-  jsonOf,
-  type NodeResponse,
-  outcomeOf,
-} from '../requests/response.ts';
+import { badResponse, detailsIn, type Fields, fieldsOf, type NodeResponse, outcomeOf } from '../requests/response.ts';
 import {
   contentOf,
   exactExpiry,
@@ -38,6 +29,7 @@ import {
   withoutContent,
 } from '../results.ts';
 import { bytesOf, type EncodedBytes, encodeValue, hasBytes, type StoredValue } from '../stored-value.ts';
+import { decodedBody } from './decoded-body.ts';
 
 export type BatchItem =
   | { readonly op: 'get'; readonly key: string }
@@ -219,7 +211,7 @@ export function batchResults(
   bucket: string,
   items: readonly SentItem[],
 ): readonly BatchResult[] {
-  const results = fieldsOf(documentOf(response)).items;
+  const results = fieldsOf(decodedBody(response)).items;
   if (!Array.isArray(results) || results.length !== items.length)
     throw badResponse(response, 'not exactly one result for each item');
   const facts = factsOf(response);
@@ -274,12 +266,3 @@ function resultOf(
 
 const httpDateOf = (date: unknown): string | undefined =>
   typeof date === 'string' ? new Date(date).toUTCString() : undefined;
-
-function documentOf(response: NodeResponse): unknown {
-  if (response.headers.get('content-type') === 'application/json') return jsonOf(response);
-  try {
-    return unpack(response.body);
-  } catch {
-    throw badResponse(response, 'no MessagePack');
-  }
-}

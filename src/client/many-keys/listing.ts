@@ -7,6 +7,7 @@ import { contextOf } from '../conditions.ts';
 import type { Fields } from '../requests/response.ts';
 import { badResponse, fieldsOf, jsonOf, type NodeResponse } from '../requests/response.ts';
 import { type Sibling, siblingsOf } from '../results.ts';
+import { decodedBody } from './decoded-body.ts';
 
 /** Some keys of a bucket, in byte order of their UTF-8, or with `reverse` in the opposite order. */
 export interface ListPage {
@@ -61,7 +62,7 @@ export function listedLines(response: NodeResponse): ListedLines {
 }
 
 export function listPage(response: NodeResponse, bucket: string): ListPage {
-  const fields = fieldsOf(jsonOf(response));
+  const fields = fieldsOf(decodedBody(response));
   const { keys, items = [] } = fields;
   const pageEnd = pageEndOf(fields);
   if (!Array.isArray(items) || pageEnd === undefined) throw badResponse(response, 'an invalid page of a listing');

@@ -16,7 +16,8 @@ export const PAGES_MAX = 8;
 
 /**
  * Yields all pages of a bucket, from several partitions in parallel: in no particular order, but the keys of each
- * partition are ordered. A bucket that fits into one page takes one request.
+ * partition are ordered. That takes a request for every partition, however few keys it has. So the first pages are those
+ * of the whole bucket, one after another, for as many round trips as these requests would take.
  *
  * `partitions`: how many can have keys of the listing, which is all or one.
  */
@@ -26,9 +27,16 @@ export async function* scan<Page extends ScannedPage>(
 ): AsyncGenerator<Page, void> {
   const first = await list({});
   yield first;
-  const { cursor } = first;
+  let { cursor } = first;
   if (cursor === undefined) return;
-  const positions = positionsAfter(cursor, await partitions());
+  const count = await partitions();
+  for (let pages = 1; pages < count / PAGES_MAX; pages++) {
+    const page: Page = await list({ cursor });
+    yield page;
+    cursor = page.cursor;
+    if (cursor === undefined) return;
+  }
+  const positions = positionsAfter(cursor, count);
   const controller = new AbortController();
   const running = new Set<Promise<() => Page>>();
   const begin = (position: ScanPosition): void => {

@@ -1,6 +1,6 @@
 import { Packr, unpack } from 'msgpackr';
 import type { z } from 'zod';
-import type { ByteReader } from '../../core/bytes.ts';
+import { type ByteReader, bufferOf } from '../../core/bytes.ts';
 
 /** Replaces `pack` of msgpackr, which throws for objects with more than 65,535 fields. */
 const packr = new Packr({ useRecords: false, variableMapSize: true });
@@ -13,6 +13,9 @@ export function packDocument(document: object): Buffer {
     return packr.pack(withMaps(document));
   }
 }
+
+/** The field of a value, as `jsonValue` gives it for JSON. */
+export const binaryValue = (value: Uint8Array): object => ({ value: bufferOf(value) });
 
 /** Replaces objects by maps, which have the same encoding. */
 function withMaps(value: unknown): unknown {

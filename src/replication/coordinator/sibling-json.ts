@@ -8,16 +8,19 @@ import type { SiblingView } from './api.ts';
 
 export const DEFAULT_CONTENT_TYPE = 'application/octet-stream';
 
+/** How an encoding represents the bytes of a value. */
+export type ValueFields = (value: Uint8Array) => object;
+
 export const siblingJson = (sibling: SiblingView): object => siblingFields(sibling, jsonValue);
 
-export function siblingFields(sibling: SiblingView, valueFields: (value: Uint8Array) => object): object {
+export function siblingFields(sibling: SiblingView, valueFields: ValueFields): object {
   return { dot: formatDot(sibling.dot), ...versionFields(sibling, valueFields) };
 }
 
 /** The operation of a map keeps its digits only if these fields are written by `stringifyExact`. */
 export function versionFields(
   { contentType, value, timestampMs, expiresMs, meta, merged, tooLarge }: SiblingView,
-  valueFields: (value: Uint8Array) => object,
+  valueFields: ValueFields,
 ): object {
   return {
     contentType: contentType === '' ? DEFAULT_CONTENT_TYPE : headerText(contentType),

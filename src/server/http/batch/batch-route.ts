@@ -19,7 +19,7 @@ import { badHeader, rejectContentEncoding } from '../request/request-headers.ts'
 import { BATCH_PREFIX, decodeBucket } from '../request/request-target.ts';
 import { backlogCheck, defaultTimeoutMs, takeTurn } from '../request/request-turn.ts';
 import { rejectConditionalWrite } from '../request/write-condition.ts';
-import { JSON_TYPE, LINES_TYPE } from '../response/representations.ts';
+import { JSON_TYPE, LINES_TYPE, MESSAGE_PACK_TYPE } from '../response/representations.ts';
 import { sendBytes } from '../response/response.ts';
 import { type BatchItem, isMapUpdate, readItems, withExactOperation } from './batch-items.ts';
 import {
@@ -48,7 +48,7 @@ const JSON_FORMAT: Format = {
   write: batchJson,
 };
 const MESSAGE_PACK: Format = {
-  type: 'application/msgpack',
+  type: MESSAGE_PACK_TYPE,
   read: (body, valuesMax) => itemsOf(readMessagePack(body, valuesMax)),
   write: batchMessagePack,
 };

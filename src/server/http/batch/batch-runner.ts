@@ -1,13 +1,12 @@
-import { bufferOf } from '../../../core/bytes.ts';
 import type { Condition } from '../../../core/condition.ts';
 import { stringifyExact } from '../../../core/text/exact-json.ts';
 import { TIMEOUT_MS_MAX } from '../../../core/timeout.ts';
 import { OutOfBounds, PreconditionFailed } from '../../../features/linearizable/requests/precondition-failed.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import { jsonValue } from '../../../platform/encoding/json-value.ts';
-import { packDocument } from '../../../platform/encoding/message-pack.ts';
+import { binaryValue, packDocument } from '../../../platform/encoding/message-pack.ts';
 import type { GetResult, SiblingView, WriteRequest, WriteResult } from '../../../replication/coordinator/api.ts';
-import { siblingFields, versionFields } from '../../../replication/coordinator/sibling-json.ts';
+import { siblingFields, type ValueFields, versionFields } from '../../../replication/coordinator/sibling-json.ts';
 import { costOfBytes, itemsDemand, patchDemand } from '../../serving/admission/demand.ts';
 import type { Permit, Work } from '../../serving/admission/work.ts';
 import { permissionOf } from '../data/key-requests.ts';
@@ -217,7 +216,6 @@ function lateError(isRead: boolean): StoreError {
     : new StoreError('quorum-impossible', detail, { outcome: 'not_applied' });
 }
 
-const binaryValue = (value: Uint8Array): object => ({ value: bufferOf(value) });
 const NOT_FOUND = { code: 'not-found', detail: 'the key does not exist' };
 
 export function batchJson(outcomes: readonly ItemOutcome[]): Buffer {
@@ -265,7 +263,7 @@ export function redacted(outcome: ItemOutcome, rejection: StoreError): ItemOutco
 }
 
 /** An item's response, with the status of an equivalent single request. */
-function itemResponse(outcome: ItemOutcome, valueFields: (value: Uint8Array) => object): object {
+function itemResponse(outcome: ItemOutcome, valueFields: ValueFields): object {
   if (outcome.kind === 'failed') {
     const { code, message: detail, details } = outcome.error;
     const { outcome: writeOutcome, operation, failed, pending, explain } = details;

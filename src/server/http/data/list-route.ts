@@ -1,8 +1,10 @@
 import type { Permission } from '../../../core/access/access-rules.ts';
 import { stringifyExact } from '../../../core/text/exact-json.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
+import { jsonValue } from '../../../platform/encoding/json-value.ts';
+import { binaryValue, packDocument } from '../../../platform/encoding/message-pack.ts';
 import type { ListedEntry, ListKeysRequest, ListKeysResult } from '../../../replication/coordinator/api.ts';
-import { siblingJson } from '../../../replication/coordinator/sibling-json.ts';
+import { siblingFields, type ValueFields } from '../../../replication/coordinator/sibling-json.ts';
 import { listingDemand } from '../../serving/admission/demand.ts';
 import type { HttpContext } from '../http-context.ts';
 import { LIST_LIMIT_MAX, listParameters } from '../request/query-parameters.ts';
@@ -11,9 +13,11 @@ import type { RequestContext } from '../request/request-context.ts';
 import { decodeBucket, KV_PREFIX } from '../request/request-target.ts';
 import { takeTurn } from '../request/request-turn.ts';
 import { rejectConditionalRead } from '../request/write-condition.ts';
-import { JSON_TYPE, LINES_TYPE, listedEtag, preferredType } from '../response/representations.ts';
+import { JSON_TYPE, LINES_TYPE, listedEtag, MESSAGE_PACK_TYPE, preferredType } from '../response/representations.ts';
 import { sendBytes, sendEmpty, sendHead } from '../response/response.ts';
 import { ResponseChunk, type ResponseStream, sendStream } from '../response/response-stream.ts';
+
+const TYPES = [JSON_TYPE, LINES_TYPE, MESSAGE_PACK_TYPE];
 
 export function listPermission({ path, query }: RequestContext): Permission {
   return {
@@ -28,28 +32,43 @@ export async function serveList(http: HttpContext, ctx: RequestContext): Promise
   const bucket = decodeBucket(ctx.path.slice(KV_PREFIX.length));
   const { limit, timeoutMs, ...query } = listParameters(ctx.query);
   await rejectBody(http, ctx);
-  const type = preferredType(ctx.headers.accept, [JSON_TYPE, LINES_TYPE]);
-  if (type === undefined)
-    throw new StoreError('not-acceptable', `expected ${JSON_TYPE} or ${LINES_TYPE}`, { field: 'Accept' });
+  const type = preferredType(ctx.headers.accept, TYPES);
+  if (type === undefined) throw new StoreError('not-acceptable', `expected ${TYPES.join(' or ')}`, { field: 'Accept' });
   const leftMs = (): number => ctx.deadline.leftForRead(timeoutMs, http.options.limits.requestTimeoutMs);
   const request = { ...query, bucket, timeoutMs: leftMs(), limit: limit ?? LIST_LIMIT_MAX };
   await takeTurn(http, ctx, listingDemand(request, http.api.keys), timeoutMs);
   const page = await http.api.keys.list({ ...request, timeoutMs: leftMs() });
-  const texts = await encodeEntries(http, page.entries, type === JSON_TYPE && !request.values);
-  http.recheckPermission(ctx);
   const properties = JSON.stringify(http.api.ownProperties(bucket));
   const headers = [...http.newHeaders(), 'Content-Type', type, 'Vary', 'Accept', 'Quorate-Properties', properties];
   if (type === LINES_TYPE) {
+    const texts = await encodeEntries(http, page.entries);
+    http.recheckPermission(ctx);
     if (ctx.method === 'HEAD') return sendEmpty(ctx, 200, headers);
     const lines = new ListStream(http, request, limit ?? Number.POSITIVE_INFINITY, page, texts);
     lines.begin(ctx);
     sendHead(ctx, 200, headers);
     return sendStream(http, ctx, lines);
   }
-  const end = JSON.stringify(endJson(page)).slice('{'.length);
-  const body = Buffer.from(`{"${request.values ? 'items' : 'keys'}":[${texts.join()}],${end}`);
+  const body = await encodePage(http, page, type, request.values);
+  http.recheckPermission(ctx);
   http.budget.take(ctx, body.length);
   sendBytes(ctx, 200, headers, body);
+}
+
+/** Large values cost several times as much in JSON as in MessagePack, which only copies them. */
+async function encodePage(http: HttpContext, page: ListKeysResult, type: string, hasValues: boolean): Promise<Buffer> {
+  const { entries } = page;
+  const isPacked = type === MESSAGE_PACK_TYPE;
+  if (!hasValues) {
+    const document = { keys: entries.map(({ key }) => key), ...endJson(page) };
+    return isPacked ? packDocument(document) : Buffer.from(JSON.stringify(document));
+  }
+  if (isPacked) {
+    const items = await mapInSteps(http, entries, (entry) => entryFields(http, entry, binaryValue));
+    return packDocument({ items, ...endJson(page) });
+  }
+  const end = JSON.stringify(endJson(page)).slice('{'.length);
+  return Buffer.from(`{"items":[${(await encodeEntries(http, entries)).join()}],${end}`);
 }
 
 /** One line per entry, and a last one that says whether the listing is complete, or else has the cursor. */
@@ -120,19 +139,26 @@ const endJson = ({ cursor, isComplete, isDegraded, explanation }: ListEnd): obje
   ...(explanation && { explain: explanation }),
 });
 
-/** Returns the JSON of each entry. `isBare`: only its key, as a string. */
-async function encodeEntries(http: HttpContext, entries: readonly ListedEntry[], isBare = false): Promise<string[]> {
-  if (isBare) return entries.map(({ key }) => JSON.stringify(key));
-  const texts: string[] = [];
+const encodeEntries = (http: HttpContext, entries: readonly ListedEntry[]): Promise<string[]> =>
+  mapInSteps(http, entries, (entry) => stringifyExact(entryFields(http, entry, jsonValue)));
+
+async function mapInSteps<T>(
+  { tickBudget }: HttpContext,
+  entries: readonly ListedEntry[],
+  encode: (entry: ListedEntry) => T,
+): Promise<T[]> {
+  const encoded: T[] = [];
   for (const entry of entries) {
-    if (http.tickBudget.isSpentAfter(texts.length)) await http.tickBudget.nextStep();
-    texts.push(stringifyExact(entryJson(http, entry)));
+    if (tickBudget.isSpentAfter(encoded.length)) await tickBudget.nextStep();
+    encoded.push(encode(entry));
   }
-  return texts;
+  return encoded;
 }
 
-function entryJson({ creation }: HttpContext, { key, found }: ListedEntry): object {
+function entryFields({ creation }: HttpContext, { key, found }: ListedEntry, valueFields: ValueFields): object {
   if (found === undefined) return { key };
-  const { context, siblings } = found;
-  return { key, context, etag: listedEtag(creation, siblings), siblings: siblings.map(siblingJson) };
+  const { context } = found;
+  const etag = listedEtag(creation, found.siblings);
+  const siblings = found.siblings.map((sibling) => siblingFields(sibling, valueFields));
+  return etag === undefined ? { key, context, siblings } : { key, context, etag, siblings };
 }

@@ -50,7 +50,6 @@ import {
 } from './parameters.ts';
 
 const ANY_VALUE = { [DEFAULT_CONTENT_TYPE]: BYTES, [JSON_TYPE]: z.unknown(), '*/*': BYTES };
-const MESSAGE_PACK_TYPE = 'application/msgpack';
 const WRITE_HEADERS = { ...KEY_HEADERS, ...CONTEXT_HEADERS, ...CONDITION_HEADERS, ...RETRY_HEADERS };
 const METADATA = 'The `Content-Type`, and headers named `Quorate-Meta-NAME`, are stored with the value.';
 
@@ -187,7 +186,7 @@ const KEYS: readonly Operation[] = [
       200: {
         description: `One page or, with \`Accept: ${LINES_TYPE}\`, a stream of all keys.`,
         headers: { 'Quorate-Properties': z.string().describe('The properties that were set for the bucket, as JSON.') },
-        content: { [JSON_TYPE]: KEY_PAGE, [LINES_TYPE]: LIST_LINE },
+        content: { [JSON_TYPE]: KEY_PAGE, [MESSAGE_PACK_TYPE]: KEY_PAGE, [LINES_TYPE]: LIST_LINE },
       },
     },
   },

@@ -10,6 +10,7 @@ export type Representation = 'value' | 'json' | 'multipart';
 
 export const JSON_TYPE = 'application/json';
 export const LINES_TYPE = 'application/x-ndjson';
+export const MESSAGE_PACK_TYPE = 'application/msgpack';
 export const EVENTS_TYPE = 'text/event-stream';
 
 /**
