@@ -483,7 +483,7 @@ export class QuorateClient extends ClusterAdmin {
     );
   }
 
-  /** All pages of a bucket, unordered, which is faster: several partitions are read in parallel. */
+  /** All pages of a bucket, unordered: in a large bucket, several partitions are read in parallel. */
   scan(bucket: string, options: ScanOptions = {}): AsyncGenerator<ListPage, void> {
     checkOptions(options, 'scan');
     return this.scanUntil(undefined, bucket, options);

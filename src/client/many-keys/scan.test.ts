@@ -39,24 +39,28 @@ it('a bucket of one page takes one request', async () => {
   expect(positions).toEqual([{}]);
 });
 
-it('behind the first page, each partition is listed to its end, some at a time', async () => {
-  const { asked, list } = aBucket(4);
+it('a bucket of a few pages takes no request for each partition', async () => {
+  expect(await namesOf(scan(aBucket(3).list, async () => 256))).toEqual(['all/0', 'all/1', 'all/2']);
+});
+
+it('behind the first pages, each partition is listed to its end, some at a time', async () => {
+  const { asked, list } = aBucket(6);
   const names = await namesOf(scan(list, async () => 20));
-  const rest = Array.from({ length: 20 }, (_, i) => [1, 2, 3].map((page) => `${i}/${page}`)).flat();
-  expect(names.toSorted()).toEqual(['all/0', ...rest].toSorted());
+  const rest = Array.from({ length: 20 }, (_, i) => [3, 4, 5].map((page) => `${i}/${page}`)).flat();
+  expect(names.toSorted()).toEqual(['all/0', 'all/1', 'all/2', ...rest].toSorted());
   for (let i = 0; i < 20; i++)
-    expect(names.filter((name) => name.startsWith(`${i}/`))).toEqual([`${i}/1`, `${i}/2`, `${i}/3`]);
+    expect(names.filter((name) => name.startsWith(`${i}/`))).toEqual([`${i}/3`, `${i}/4`, `${i}/5`]);
   expect(asked.most).toBe(8);
 });
 
 it('an error ends it, and the other requests', async () => {
-  const { places: positions, list } = aBucket(4, { fails: '3/2' });
-  await expect(namesOf(scan(list, async () => 20))).rejects.toThrow('3/2');
+  const { places: positions, list } = aBucket(6, { fails: '3/4' });
+  await expect(namesOf(scan(list, async () => 20))).rejects.toThrow('3/4');
   expect(positions.at(-1)?.signal?.aborted).toBe(true);
 });
 
 it('whoever has enough ends the other requests', async () => {
-  const { places: positions, list } = aBucket(4);
-  for await (const { name } of scan(list, async () => 20)) if (name !== 'all/0') break;
+  const { places: positions, list } = aBucket(6);
+  for await (const { name } of scan(list, async () => 20)) if (!name.startsWith('all/')) break;
   expect(positions.at(-1)?.signal?.aborted).toBe(true);
 });

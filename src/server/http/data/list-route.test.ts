@@ -1,3 +1,4 @@
+import { unpack } from 'msgpackr';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { startHttp, type TestServer } from '../../../../test/support/http-server.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
@@ -131,4 +132,12 @@ test('a listing in another form, with a body or of a bad bucket is refused', asy
   expect(await ask('/v1/kv/b', [], 'x')).toMatchObject({ code: 'bad-body' });
   expect(await ask('/v1/kv/b', ['If-Match: "x"'])).toMatchObject({ code: 'not-supported', field: 'If-Match' });
   expect(await ask('/v1/kv/b%20', [])).toMatchObject({ code: 'bad-bucket' });
+});
+
+test('a page in MessagePack has the same fields as in JSON, with binary values', async () => {
+  const page = (accept: string) => http.request('GET', '/v1/kv/b?values=true&limit=2', [`Accept: ${accept}`]);
+  const [json, packed] = [await page('application/json'), await page('application/msgpack')];
+  expect(packed.headers['content-type']).toBe('application/msgpack');
+  const withBytes = (name: string, value: unknown) => (name === 'value' ? Buffer.from(String(value)) : value);
+  expect(unpack(packed.body)).toStrictEqual(JSON.parse(json.text, withBytes));
 });

@@ -6,7 +6,7 @@ import { PATCH_TYPES } from '../../../platform/encoding/patch-types.ts';
 import { DEFAULT_CONTENT_TYPE } from '../../../replication/coordinator/sibling-json.ts';
 import { CURSOR_BODY } from '../data/changes-route.ts';
 import { BATCH_PREFIX, COLLECTIONS_PREFIX, FEED_PREFIX, KV_PREFIX, TYPES_PREFIX } from '../request/request-target.ts';
-import { EVENTS_TYPE, JSON_TYPE, LINES_TYPE } from '../response/representations.ts';
+import { EVENTS_TYPE, JSON_TYPE, LINES_TYPE, MESSAGE_PACK_TYPE } from '../response/representations.ts';
 import { PROBLEM_TYPE } from '../response/response.ts';
 import { EXPLANATION } from './explanation-schemas.ts';
 import {
@@ -186,7 +186,7 @@ const KEYS: readonly Operation[] = [
       200: {
         description: `One page or, with \`Accept: ${LINES_TYPE}\`, a stream of all keys.`,
         headers: { 'Quorate-Properties': z.string().describe('The properties that were set for the bucket, as JSON.') },
-        content: { [JSON_TYPE]: KEY_PAGE, [MESSAGE_PACK_TYPE]: KEY_PAGE, [LINES_TYPE]: LIST_LINE },
+        content: { [JSON_TYPE]: KEY_PAGE, [MESSAGE_PACK_TYPE]: BYTES, [LINES_TYPE]: LIST_LINE },
       },
     },
   },
