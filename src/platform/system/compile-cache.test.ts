@@ -44,5 +44,6 @@ test('it is no error if the folder cannot be created', () => {
   const { parent, folder } = parentWith(0o700);
   writeFileSync(folder, '');
   expect(privateCacheFolder(parent, user)).toBeUndefined();
+  expect(privateCacheFolder('/proc', user)).toBeUndefined();
   expect(privateCacheFolder(join(parent, 'missing'), user)).toBeUndefined();
 });

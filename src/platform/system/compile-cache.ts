@@ -1,5 +1,5 @@
 /** Node's cache of compiled code, which it has from release 22.10 on. */
-import { lstatSync, mkdirSync, statSync } from 'node:fs';
+import { existsSync, lstatSync, mkdirSync, statSync } from 'node:fs';
 import Module from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -38,7 +38,8 @@ export function privateCacheFolder(parent: string, user: number | undefined): st
     const { uid, mode } = statSync(parent);
     const keepsEntries = (uid === 0 || uid === user) && ((mode & OTHERS_WRITE) === 0 || (mode & STICKY) !== 0);
     if (!keepsEntries) return undefined;
-    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    // With `recursive`, Node retries forever where a file system answers ENOENT, as /proc does.
+    if (!existsSync(folder)) mkdirSync(folder, { mode: 0o700 });
     const own = lstatSync(folder);
     return own.isDirectory() && own.uid === user && (own.mode & OTHERS_ANY) === 0 ? folder : undefined;
   } catch {
