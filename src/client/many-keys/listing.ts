@@ -83,8 +83,14 @@ function entryOf(item: unknown, response: NodeResponse, bucket: string): ListedE
     key,
     context: contextOf(context, etag),
     ...(typeof etag === 'string' && { etag }),
-    siblings: siblingsOf(siblings, response, `${bucket}/${key}`),
+    siblings: siblingsOf(Array.isArray(siblings) ? siblings.map(withOwnBytes) : siblings, response, `${bucket}/${key}`),
   };
+}
+
+/** A value from MessagePack is a view of the response. A program that keeps it must not hold the whole page. */
+function withOwnBytes(sibling: unknown): unknown {
+  const fields = fieldsOf(sibling);
+  return fields.value instanceof Uint8Array ? { ...fields, value: Buffer.from(fields.value) } : fields;
 }
 
 /** Errors: {@link ClientError} `incomplete` for a page with missing keys, unless `partial` allows them. */

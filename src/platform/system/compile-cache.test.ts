@@ -20,7 +20,9 @@ test.each([0o700, 0o1777])('the folder is private, and is used again, in a paren
 });
 
 test('there is no cache where others could replace the folder', () => {
-  expect(privateCacheFolder(parentWith(0o777).parent, user)).toBeUndefined();
+  const { parent } = parentWith(0o777);
+  mkdirSync(join(parent, 'own'), { mode: 0o700 });
+  for (const one of [parent, join(parent, 'own')]) expect(privateCacheFolder(one, user)).toBeUndefined();
 });
 
 test('a folder that others can write is not used', () => {

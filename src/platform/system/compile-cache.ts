@@ -1,8 +1,8 @@
 /** Node's cache of compiled code, which it has from release 22.10 on. */
-import { existsSync, lstatSync, mkdirSync, statSync } from 'node:fs';
+import { existsSync, lstatSync, mkdirSync, realpathSync, statSync } from 'node:fs';
 import Module from 'node:module';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 
 interface CompileCache {
   enableCompileCache?(folder: string): unknown;
@@ -33,11 +33,9 @@ export function saveCompileCache(): void {
  */
 export function privateCacheFolder(parent: string, user: number | undefined): string | undefined {
   if (user === undefined) return undefined;
-  const folder = join(parent, `quorate-compile-cache-${user}`);
   try {
-    const { uid, mode } = statSync(parent);
-    const keepsEntries = (uid === 0 || uid === user) && ((mode & OTHERS_WRITE) === 0 || (mode & STICKY) !== 0);
-    if (!keepsEntries) return undefined;
+    const folder = join(realpathSync(parent), `quorate-compile-cache-${user}`);
+    if (!keepsEntries(dirname(folder), user)) return undefined;
     // With `recursive`, Node retries forever where a file system answers ENOENT, as /proc does.
     if (!existsSync(folder)) mkdirSync(folder, { mode: 0o700 });
     const own = lstatSync(folder);
@@ -45,4 +43,11 @@ export function privateCacheFolder(parent: string, user: number | undefined): st
   } catch {
     return undefined;
   }
+}
+
+/** Whether no other user can replace an entry of the folder, or of one above it. */
+function keepsEntries(folder: string, user: number): boolean {
+  const { uid, mode } = statSync(folder);
+  const isSafe = (uid === 0 || uid === user) && ((mode & OTHERS_WRITE) === 0 || (mode & STICKY) !== 0);
+  return isSafe && (dirname(folder) === folder || keepsEntries(dirname(folder), user));
 }

@@ -50,7 +50,9 @@ export class KeyWriter {
     check?.(current?.operation ?? {});
     const { context } = seen;
     const expiry = current && { expires: current.expires ?? 'never' };
-    await this.write({ op: 'update', type, operation, ...(context && { context }), ...expiry }, operation);
+    // Others may have undone any other operation since its first attempt, so its repetition must be applied anew.
+    const asked = JSON.stringify(operation).includes('"increment":') ? operation : { name: newName() };
+    await this.write({ op: 'update', type, operation, ...(context && { context }), ...expiry }, asked);
   }
 
   /** `asked`: the part of the item by which a repetition is recognised. */
@@ -63,7 +65,7 @@ export class KeyWriter {
     } catch (error) {
       if (mayBeApplied(error))
         throw new Error(
-          `${wordsOf(error)} The change may have been applied. If you repeat it now, it is applied once.`,
+          `${wordsOf(error)} The change may have been applied. If you repeat it now, it does not count twice.`,
         );
       // A mismatch means that an earlier attempt was applied, with another context or expiry.
       if (!(error instanceof Problem && error.code === 'idempotency-mismatch')) throw error;

@@ -80,3 +80,13 @@ it('of one partition key asks one partition, and explains that', async () => {
   const page = jsonOf(await send(cluster.httpPort('n1'), '/v1/kv/m~room?prefix=a/&reverse=true&explain=true'));
   expect(page).toMatchObject({ keys: ['a/2', 'a/1'], explain: { kind: 'list', coordinator: 'n1', partitions: 1 } });
 });
+
+it('gives the Node client values of their own, and the operation of a map unchanged', async () => {
+  await client.put('packed', 'text', 'ok');
+  const fields = JSON.parse('{"__proto__":{"assign":"\\ud800"}}');
+  await client.map('packed', 'map').update(fields);
+  const siblingOf = async (prefix: string) =>
+    (await client.list('packed', { prefix, values: true })).entries[0]?.siblings[0];
+  expect((await siblingOf('text'))?.value).toStrictEqual(Buffer.from('ok'));
+  expect(JSON.stringify((await siblingOf('map'))?.operation)).toBe(JSON.stringify({ update: fields }));
+});

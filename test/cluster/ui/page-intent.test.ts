@@ -187,6 +187,17 @@ describe.skipIf(!hasBrowser)('the Keys view', () => {
       await soon(() => stored(type)).toBe(twice);
     });
 
+    it('adds a member again that another client has removed meanwhile', async () => {
+      await store('POST', 'types/set/b/again', '{"add":["a"]}');
+      await open('again');
+      await network.loseResponseTo(() => page.getByLabel('New member').pressSequentially('b\n'));
+      await page.getByText('may have been applied').waitFor();
+      await store('DELETE', 'kv/b/again');
+      await store('POST', 'types/set/b/again', '{"add":["a"]}');
+      await button('Try again').click();
+      await soon(() => stored('again')).toBe('["a","b"]');
+    });
+
     it('says that a member may have been added, and keeps it', async () => {
       await store('POST', 'types/set/b/unsure', '{"add":["a"]}');
       await open('unsure');

@@ -32,12 +32,15 @@ export async function serveList(http: HttpContext, ctx: RequestContext): Promise
   const bucket = decodeBucket(ctx.path.slice(KV_PREFIX.length));
   const { limit, timeoutMs, ...query } = listParameters(ctx.query);
   await rejectBody(http, ctx);
-  const type = preferredType(ctx.headers.accept, TYPES);
-  if (type === undefined) throw new StoreError('not-acceptable', `expected ${TYPES.join(' or ')}`, { field: 'Accept' });
+  const preferred = preferredType(ctx.headers.accept, TYPES);
+  if (preferred === undefined)
+    throw new StoreError('not-acceptable', `expected ${TYPES.join(' or ')}`, { field: 'Accept' });
   const leftMs = (): number => ctx.deadline.leftForRead(timeoutMs, http.options.limits.requestTimeoutMs);
   const request = { ...query, bucket, timeoutMs: leftMs(), limit: limit ?? LIST_LIMIT_MAX };
   await takeTurn(http, ctx, listingDemand(request, http.api.keys), timeoutMs);
   const page = await http.api.keys.list({ ...request, timeoutMs: leftMs() });
+  const isAltered = preferred === MESSAGE_PACK_TYPE && page.entries.some(needsJson);
+  const type = (isAltered ? preferredType(ctx.headers.accept, [JSON_TYPE]) : undefined) ?? preferred;
   const properties = JSON.stringify(http.api.ownProperties(bucket));
   const headers = [...http.newHeaders(), 'Content-Type', type, 'Vary', 'Accept', 'Quorate-Properties', properties];
   if (type === LINES_TYPE) {
@@ -54,6 +57,11 @@ export async function serveList(http: HttpContext, ctx: RequestContext): Promise
   http.budget.take(ctx, body.length);
   sendBytes(ctx, 200, headers, body);
 }
+
+/** The operation of a map is any JSON. MessagePack has no lone surrogates, and msgpackr renames a field `__proto__`. */
+const needsJson = ({ found }: ListedEntry): boolean =>
+  found?.siblings.some(({ merged, meta }) => merged?.type === 'map' || meta.some(([name]) => name === '__proto__')) ===
+  true;
 
 /** Large values cost several times as much in JSON as in MessagePack, which only copies them. */
 async function encodePage(http: HttpContext, page: ListKeysResult, type: string, hasValues: boolean): Promise<Buffer> {
