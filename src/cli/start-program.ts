@@ -1,6 +1,6 @@
 import { Command, Option } from 'commander';
-import { rejectPlugNPlay } from '../platform/system/plug-n-play.ts';
 import type { ExitWith } from './exit-codes.ts';
+import { rejectPlugNPlay } from './plug-n-play.ts';
 import type { RunNode } from './start/node-process.ts';
 import type { StartOptions } from './start/start-command.ts';
 

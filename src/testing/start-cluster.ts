@@ -1,5 +1,7 @@
 /// <reference types="node" preserve="true" />
 /** The exports of `quorate/testing`: a cluster of real nodes for a program's tests. */
+
+import { rejectPlugNPlay } from '../cli/plug-n-play.ts';
 import { rejectUnknown } from '../client/call-options.ts';
 import { QuorateClient } from '../client/quorate-client.ts';
 import type { SiblingsResult } from '../client/results.ts';
@@ -7,7 +9,6 @@ import type { StoredValue } from '../client/stored-value.ts';
 import { VOTERS_MAX } from '../core/cluster/metadata-configuration.ts';
 import { type CountLevel, isByZone, levelWord, resolveLevel } from '../core/quorum/quorum-spec.ts';
 import type { LIMIT_SETTINGS, TIMEOUT_SETTINGS } from '../platform/config/settings.ts';
-import { rejectPlugNPlay } from '../platform/system/plug-n-play.ts';
 import type { ProxiedNetwork } from './link-proxy.ts';
 import { LocalCluster } from './local-cluster.ts';
 
