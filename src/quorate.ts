@@ -21,7 +21,9 @@ export type { HealthView } from './admin/health/health.ts';
 export type { NodesView } from './admin/node-states.ts';
 export type { QuorumAim, QuorumRow, QuorumSetting, QuorumsView } from './admin/quorums-view.ts';
 export type { RequestsView } from './admin/request-history.ts';
-export type { Bucket, ConfigureOptions } from './client/bucket.ts';
+export type { Bucket, ConfigureOptions } from './client/admin/bucket.ts';
+export type { AskedRights, BucketsOptions, ClusterChange } from './client/admin/cluster-admin.ts';
+export type { BucketChanges } from './client/admin/property-change.ts';
 export type {
   ApplyOptions,
   BatchOptions,
@@ -38,21 +40,8 @@ export type {
   SignalOption,
   TouchOptions,
   UpdateOptions,
-} from './client/call-options.ts';
+} from './client/calls/call-options.ts';
 export { ClientError, type ProblemFields } from './client/client-error.ts';
-export type { AskedRights, BucketsOptions, ClusterChange } from './client/cluster-admin.ts';
-export type { Collection, Piece, PieceOptions, ReadPiece } from './client/collection.ts';
-export type {
-  Counter,
-  FieldMap,
-  FieldUpdate,
-  FieldUpdateOf,
-  IncrementOptions,
-  MergedKey,
-  MergedReadOptions,
-  OperationOptions,
-  TextSet,
-} from './client/crdts.ts';
 export type { DegradeOptions } from './client/degrade/degrade-options.ts';
 export {
   type BatchItem,
@@ -63,9 +52,21 @@ export {
 export type { FeedEvent, KeyChange } from './client/many-keys/change-feed.ts';
 export type { ListedEntry, ListPage } from './client/many-keys/listing.ts';
 export type { ChangeFeed } from './client/many-keys/start-feed.ts';
-export type { MergePatch, PatchOperation, PatchResult } from './client/patches.ts';
-export type { BucketChanges } from './client/property-change.ts';
 export { QuorateClient } from './client/quorate-client.ts';
+export { DELETE, UNCHANGED, type UpdateFunction, type UpdateResult } from './client/update/update-key.ts';
+export type { Collection, Piece, PieceOptions, ReadPiece } from './client/values/collection.ts';
+export type {
+  Counter,
+  FieldMap,
+  FieldUpdate,
+  FieldUpdateOf,
+  IncrementOptions,
+  MergedKey,
+  MergedReadOptions,
+  OperationOptions,
+  TextSet,
+} from './client/values/crdts.ts';
+export type { MergePatch, PatchOperation, PatchResult } from './client/values/patches.ts';
 export type {
   AnswerFacts,
   Content,
@@ -77,9 +78,8 @@ export type {
   ValueResult,
   WriteResult,
   WrittenResult,
-} from './client/results.ts';
-export type { StoredValue } from './client/stored-value.ts';
-export { DELETE, UNCHANGED, type UpdateFunction, type UpdateResult } from './client/update-key.ts';
+} from './client/values/results.ts';
+export type { StoredValue } from './client/values/stored-value.ts';
 export type { QuorumLevel } from './core/quorum/quorum-spec.ts';
 export type { WriteOutcome } from './platform/contracts/errors.ts';
 export type { Accuracy, BucketUsage, UsageOfBucket } from './replication/coordinator/api.ts';

@@ -126,9 +126,9 @@ it.each<[Page, readonly string[]]>([
 
 it.each<[Page, string, string]>([
   ['client', 'QuorateClient', 'quorate-client'],
-  ['client', 'Bucket', 'bucket'],
-  ['client', 'Collection', 'collection'],
-  ['operators', 'ClusterAdmin', 'cluster-admin'],
+  ['client', 'Bucket', 'admin/bucket'],
+  ['client', 'Collection', 'values/collection'],
+  ['operators', 'ClusterAdmin', 'admin/cluster-admin'],
 ])('docs/reference/%s.md has a heading for each method of %s', (page, owner, file) => {
   const source = projectFile(`src/client/${file}.ts`).text.split(`class ${owner} `)[1]?.split('\n}\n')[0] ?? '';
   const methods = Array.from(source.matchAll(/^ {2}(?:async )?\*?(?!constructor)(\w+)[<(]/gm), ([, name]) => name);

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { BucketChanges } from '../../src/client/admin/property-change.ts';
 import { ClientError } from '../../src/client/client-error.ts';
-import type { BucketChanges } from '../../src/client/property-change.ts';
 import type { QuorateClient } from '../../src/client/quorate-client.ts';
 
 const TRIES = 10;

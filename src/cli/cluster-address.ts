@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { rootCertificates } from 'node:tls';
 import type { ClusterView } from '../admin/api.ts';
-import type { ClientOptions } from '../client/call-options.ts';
+import type { ClientOptions } from '../client/calls/call-options.ts';
 import { QuorateClient } from '../client/quorate-client.ts';
 import { nodesNamed } from '../core/cluster/processes.ts';
 import type { ClusterConfig } from '../platform/config/cluster-config.ts';

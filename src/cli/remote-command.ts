@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { ClientOptions } from '../client/call-options.ts';
+import type { ClientOptions } from '../client/calls/call-options.ts';
 import { QuorateClient } from '../client/quorate-client.ts';
 import { type AddressOptions, type ClusterAddress, clusterAddress } from './cluster-address.ts';
 import { EXIT } from './exit-codes.ts';

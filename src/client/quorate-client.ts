@@ -2,7 +2,8 @@ import type { ClusterView } from '../admin/api.ts';
 import { parseExact, stringifyExact } from '../core/text/exact-json.ts';
 import type { CrdtType } from '../core/versions/version.ts';
 import { PATCH_TYPES } from '../platform/encoding/patch-types.ts';
-import { Bucket } from './bucket.ts';
+import { Bucket } from './admin/bucket.ts';
+import { ClusterAdmin } from './admin/cluster-admin.ts';
 import {
   type BatchOptions,
   type ChangesOptions,
@@ -21,7 +22,7 @@ import {
   type ScanOptions,
   type TouchOptions,
   type UpdateOptions,
-} from './call-options.ts';
+} from './calls/call-options.ts';
 import {
   ClientCalls,
   type KeyTarget,
@@ -30,16 +31,13 @@ import {
   type SentOptions,
   type WriteId,
   writeOnce,
-} from './client-calls.ts';
+} from './calls/client-calls.ts';
+import { isConditional, optionsFor } from './calls/conditions.ts';
+import { bucketPath, collectionPath, keyOfPath, objectPath, typePath } from './calls/object-path.ts';
 import { badOption, ClientError, undefinedOn } from './client-error.ts';
-import { ClusterAdmin } from './cluster-admin.ts';
-import { Collection } from './collection.ts';
-import { isConditional, optionsFor } from './conditions.ts';
-import { Counter, FieldMap, handleName, type MergedKey, TextSet, turnOfOperation } from './crdts.ts';
 import { degradedAsOne } from './degrade/degrade-options.ts';
-import { keptOptions } from './kept-options.ts';
-import type { TurnKind } from './key-line.ts';
-import { KeyOrder } from './key-order.ts';
+import type { TurnKind } from './key-order/key-line.ts';
+import { KeyOrder } from './key-order/key-order.ts';
 import {
   type BatchItem,
   type BatchResult,
@@ -66,7 +64,20 @@ import {
 import { PrefixDeletion } from './many-keys/prefix-deletion.ts';
 import { linesInOrder, type ScannedPage, scan } from './many-keys/scan.ts';
 import { type ChangeFeed, startFeed } from './many-keys/start-feed.ts';
-import { bucketPath, collectionPath, keyOfPath, objectPath, typePath } from './object-path.ts';
+import { type Credentials, credentialsOf } from './requests/credentials.ts';
+import { Hedging } from './requests/hedging.ts';
+import { badResponse, documentOf, type NodeResponse, problemOf } from './requests/response.ts';
+import { Transport } from './requests/transport.ts';
+import { readyCheck } from './routing/failed-nodes.ts';
+import { FixedOrder, type NodeOrder, nodeUrls } from './routing/node-order.ts';
+import { fetchRing, RingRouter } from './routing/ring-router.ts';
+import { GivenZones, zoneFetcher } from './routing/zones.ts';
+import { keptOptions } from './update/kept-options.ts';
+import { type UpdateFunction, type UpdateResult, updateKey } from './update/update-key.ts';
+import { UpdateQueues } from './update/update-queues.ts';
+import { updateWriter } from './update/update-writer.ts';
+import { Collection } from './values/collection.ts';
+import { Counter, FieldMap, handleName, type MergedKey, TextSet, turnOfOperation } from './values/crdts.ts';
 import {
   type MergePatch,
   type PatchOperation,
@@ -74,11 +85,7 @@ import {
   patchResult,
   patchText,
   type SentPatch,
-} from './patches.ts';
-import { type Credentials, credentialsOf } from './requests/credentials.ts';
-import { Hedging } from './requests/hedging.ts';
-import { badResponse, documentOf, type NodeResponse, problemOf } from './requests/response.ts';
-import { Transport } from './requests/transport.ts';
+} from './values/patches.ts';
 import {
   type PostResult,
   type ReadResult,
@@ -86,15 +93,8 @@ import {
   type WriteResult,
   withoutContent,
   writeResult,
-} from './results.ts';
-import { readyCheck } from './routing/failed-nodes.ts';
-import { FixedOrder, type NodeOrder, nodeUrls } from './routing/node-order.ts';
-import { fetchRing, RingRouter } from './routing/ring-router.ts';
-import { GivenZones, zoneFetcher } from './routing/zones.ts';
-import { encodeValue, hasBytes, type StoredValue } from './stored-value.ts';
-import { type UpdateFunction, type UpdateResult, updateKey } from './update-key.ts';
-import { UpdateQueues } from './update-queues.ts';
-import { updateWriter } from './update-writer.ts';
+} from './values/results.ts';
+import { encodeValue, hasBytes, type StoredValue } from './values/stored-value.ts';
 
 const LINES_TYPE = 'application/x-ndjson';
 

@@ -2,10 +2,10 @@
 /** The exports of `quorate/testing`: a cluster of real nodes for a program's tests. */
 
 import { rejectPlugNPlay } from '../cli/plug-n-play.ts';
-import { rejectUnknown } from '../client/call-options.ts';
+import { rejectUnknown } from '../client/calls/call-options.ts';
 import { QuorateClient } from '../client/quorate-client.ts';
-import type { SiblingsResult } from '../client/results.ts';
-import type { StoredValue } from '../client/stored-value.ts';
+import type { SiblingsResult } from '../client/values/results.ts';
+import type { StoredValue } from '../client/values/stored-value.ts';
 import { VOTERS_MAX } from '../core/cluster/metadata-configuration.ts';
 import { type CountLevel, isByZone, levelWord, resolveLevel } from '../core/quorum/quorum-spec.ts';
 import type { LIMIT_SETTINGS, TIMEOUT_SETTINGS } from '../platform/config/settings.ts';

@@ -22,7 +22,7 @@ const LAYERS: readonly (readonly string[])[] = [
   ['platform/rpc', 'platform/system', 'platform/config', 'platform/encoding', 'storage'],
   ...within('replication', [['membership'], ['replica'], ['repair'], ['coordinator', 'recovery']]),
   ...within('features', [['linearizable'], ['collections'], ['listings'], ['feeds', 'buckets', 'backups']]),
-  ['admin'],
+  ['keys', 'admin'],
   ['client', 'server/serving'],
   ['server/http', 'server/redis', 'cli', 'ui'],
   ['testing'],

@@ -3,9 +3,9 @@
 import { setTimeout } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
 import type { PlanView } from '../../admin/api.ts';
+import type { ClusterChange } from '../../client/admin/cluster-admin.ts';
+import { changesNamed } from '../../client/admin/named-changes.ts';
 import { hasCode } from '../../client/client-error.ts';
-import type { ClusterChange } from '../../client/cluster-admin.ts';
-import { changesNamed } from '../../client/named-changes.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 import { EXIT, type ExitWith } from '../exit-codes.ts';
 import { count, countOrNone } from '../option-values.ts';

@@ -1,5 +1,5 @@
 import type { BeforeAndAfter, Holding, PlanView } from '../../admin/api.ts';
-import type { ClusterChange } from '../../client/cluster-admin.ts';
+import type { ClusterChange } from '../../client/admin/cluster-admin.ts';
 import { readableSize } from '../../core/text/readable-size.ts';
 import { table } from '../terminal.ts';
 

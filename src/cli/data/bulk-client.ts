@@ -1,4 +1,4 @@
-import type { ClientOptions } from '../../client/call-options.ts';
+import type { ClientOptions } from '../../client/calls/call-options.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 import { credentialsOf } from '../../client/requests/credentials.ts';

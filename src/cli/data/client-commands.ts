@@ -1,10 +1,10 @@
 import { buffer } from 'node:stream/consumers';
 import { type Command, Option } from 'commander';
 import type { KeyPlacement, RingView } from '../../admin/api.ts';
-import type { PutOptions, ReadOptions, TouchOptions } from '../../client/call-options.ts';
+import type { PutOptions, ReadOptions, TouchOptions } from '../../client/calls/call-options.ts';
 import { ClientError } from '../../client/client-error.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
-import type { ReadResult, WriteResult } from '../../client/results.ts';
+import type { ReadResult, WriteResult } from '../../client/values/results.ts';
 import { stringifyExact } from '../../core/text/exact-json.ts';
 import { EXIT, type ExitWith } from '../exit-codes.ts';
 import { load } from '../load/load-command.ts';

@@ -1,7 +1,7 @@
 /** CRDT commands: each combines its options in one operation, and prints the resulting value as JSON. */
 
 import type { Command } from 'commander';
-import type { KeepTtlOption, PutOptions, ReadOptions } from '../../client/call-options.ts';
+import type { KeepTtlOption, PutOptions, ReadOptions } from '../../client/calls/call-options.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { CRDT_RULES } from '../../core/crdt/crdt-rules.ts';
 import { isJsonObject, parseExact } from '../../core/text/exact-json.ts';

@@ -1,4 +1,4 @@
-import type { DeleteOptions, DeletePrefixOptions, ScanOptions } from '../../client/call-options.ts';
+import type { DeleteOptions, DeletePrefixOptions, ScanOptions } from '../../client/calls/call-options.ts';
 import { PrefixDeletion } from '../../client/many-keys/prefix-deletion.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import { EXIT } from '../exit-codes.ts';

@@ -2,7 +2,7 @@ import { tmpdir } from 'node:os';
 import { dirname } from 'node:path';
 import { checkComplete } from '../../client/many-keys/listing.ts';
 import { fieldsOf } from '../../client/requests/response.ts';
-import { siblingsOf } from '../../client/results.ts';
+import { siblingsOf } from '../../client/values/results.ts';
 import { bufferOf } from '../../core/bytes.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import { writeAtomically } from '../../storage/atomic-file.ts';

@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import type { ReadPiece } from '../../client/collection.ts';
+import type { ReadPiece } from '../../client/values/collection.ts';
 import { bufferOf } from '../../core/bytes.ts';
 import { deletionOf } from '../../core/cluster/bucket-deletion.ts';
 import { keyOf, objectKey } from '../../core/ids.ts';

@@ -1,10 +1,10 @@
 /** A collection that is too large for a listing takes a line for each of its pieces in a dump. */
 import { setTimeout } from 'node:timers/promises';
 import { ClientError } from '../../client/client-error.ts';
-import type { ReadPiece } from '../../client/collection.ts';
 import { TRANSIENT } from '../../client/many-keys/bulk-retries.ts';
 import { NEWLINE } from '../../client/many-keys/listing.ts';
 import { fieldsOf } from '../../client/requests/response.ts';
+import type { ReadPiece } from '../../client/values/collection.ts';
 import { bufferOf } from '../../core/bytes.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import type { DumpSource } from './dump-source.ts';

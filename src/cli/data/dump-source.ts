@@ -1,7 +1,7 @@
-import type { ReadPiece } from '../../client/collection.ts';
 import { BULK_TIMEOUT_MS } from '../../client/many-keys/bulk-retries.ts';
 import type { ListedLines } from '../../client/many-keys/listing.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
+import type { ReadPiece } from '../../client/values/collection.ts';
 import { bufferOf } from '../../core/bytes.ts';
 import type { BucketRecord } from '../../core/cluster/bucket-properties.ts';
 import { requireBucket } from './empty-dump.ts';

@@ -1,5 +1,5 @@
 import type { ListedEntry } from '../../client/many-keys/listing.ts';
-import type { Sibling } from '../../client/results.ts';
+import type { Sibling } from '../../client/values/results.ts';
 import { isJsonObject, parseExact, stringifyExact } from '../../core/text/exact-json.ts';
 import { typeOfPlain } from '../../features/collections/types/json-form.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';

@@ -1,4 +1,4 @@
-import type { Sibling } from '../../client/results.ts';
+import type { Sibling } from '../../client/values/results.ts';
 import { bufferOf } from '../../core/bytes.ts';
 import { isJsonObject, parseExact } from '../../core/text/exact-json.ts';
 

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
-import type { BatchOptions } from '../../client/call-options.ts';
+import type { BatchOptions } from '../../client/calls/call-options.ts';
+import { isOfLinearizable } from '../../client/calls/conditions.ts';
 import { hasCode } from '../../client/client-error.ts';
-import { isOfLinearizable } from '../../client/conditions.ts';
 import type { BulkRetries } from '../../client/many-keys/bulk-retries.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 import { fieldsOf } from '../../client/requests/response.ts';

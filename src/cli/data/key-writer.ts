@@ -1,12 +1,12 @@
 import { randomUUID } from 'node:crypto';
-import type { BatchOptions } from '../../client/call-options.ts';
+import type { BatchOptions } from '../../client/calls/call-options.ts';
+import { isOfLinearizable } from '../../client/calls/conditions.ts';
 import { ClientError, hasCode } from '../../client/client-error.ts';
-import { isOfLinearizable } from '../../client/conditions.ts';
 import type { BatchItem } from '../../client/many-keys/batch.ts';
 import { BULK_TIMEOUT_MS, BulkRetries, bulkWriteR, TRANSIENT } from '../../client/many-keys/bulk-retries.ts';
 import { checkComplete } from '../../client/many-keys/listing.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
-import type { Content, ReadResult } from '../../client/results.ts';
+import type { Content, ReadResult } from '../../client/values/results.ts';
 import { CRDT_RULES } from '../../core/crdt/crdt-rules.ts';
 import { messageOf } from '../../platform/contracts/errors.ts';
 import { type Hashes, loadHashes } from '../../platform/system/hash.ts';

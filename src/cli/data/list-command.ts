@@ -1,7 +1,7 @@
-import type { ListOptions } from '../../client/call-options.ts';
+import type { ListOptions } from '../../client/calls/call-options.ts';
 import type { FeedEvent } from '../../client/many-keys/change-feed.ts';
 import type { ListedEntry } from '../../client/many-keys/listing.ts';
-import type { Sibling } from '../../client/results.ts';
+import type { Sibling } from '../../client/values/results.ts';
 import { stringifyExact } from '../../core/text/exact-json.ts';
 import { jsonValue } from '../../platform/encoding/json-value.ts';
 import { EXIT } from '../exit-codes.ts';

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import type { BatchOptions } from '../../client/call-options.ts';
+import type { BatchOptions } from '../../client/calls/call-options.ts';
 import { hasCode } from '../../client/client-error.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 import { bufferOf } from '../../core/bytes.ts';

@@ -1,9 +1,9 @@
 /** Parses lines of NDJSON with a key and its values: those of a dump or a listing, and simple ones written by hand. */
 import { isUtf8 } from 'node:buffer';
-import type { Piece } from '../../client/collection.ts';
+import type { BucketChanges } from '../../client/admin/property-change.ts';
 import type { ListedEntry } from '../../client/many-keys/listing.ts';
-import type { BucketChanges } from '../../client/property-change.ts';
-import type { StoredValue } from '../../client/stored-value.ts';
+import type { Piece } from '../../client/values/collection.ts';
+import type { StoredValue } from '../../client/values/stored-value.ts';
 import { isWellFormed } from '../../core/bytes.ts';
 import { CRDT_RULES } from '../../core/crdt/crdt-rules.ts';
 import { ExactNumber, isJsonObject, parseExact, rounded, stringifyExact } from '../../core/text/exact-json.ts';

@@ -1,6 +1,6 @@
 import { createReadStream, fstatSync, openSync } from 'node:fs';
-import type { BatchOptions } from '../../client/call-options.ts';
-import { bucketPath } from '../../client/object-path.ts';
+import type { BatchOptions } from '../../client/calls/call-options.ts';
+import { bucketPath } from '../../client/calls/object-path.ts';
 import { readableSize } from '../../core/text/readable-size.ts';
 import { FatalError, messageOf } from '../../platform/contracts/errors.ts';
 import { loadHashes } from '../../platform/system/hash.ts';

@@ -1,7 +1,7 @@
+import type { BucketChanges } from '../../client/admin/property-change.ts';
+import { isOfLinearizable } from '../../client/calls/conditions.ts';
 import { ClientError, hasCode } from '../../client/client-error.ts';
-import { isOfLinearizable } from '../../client/conditions.ts';
 import { BulkRetries } from '../../client/many-keys/bulk-retries.ts';
-import type { BucketChanges } from '../../client/property-change.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import { reportDelay } from '../data/key-errors.ts';

@@ -1,7 +1,7 @@
 import { levelWord, type QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { messageOf } from '../../platform/contracts/errors.ts';
 import { badOption } from '../client-error.ts';
-import type { AnswerFacts, ReadResult } from '../results.ts';
+import type { AnswerFacts, ReadResult } from '../values/results.ts';
 
 export interface DegradeOptions {
   /**

@@ -9,7 +9,7 @@ import {
   problem,
   type RecordedRequest,
 } from '../../../test/support/canned-server.ts';
-import type { ClientOptions } from '../call-options.ts';
+import type { ClientOptions } from '../calls/call-options.ts';
 import { QuorateClient } from '../quorate-client.ts';
 
 const servers: CannedServer[] = [];

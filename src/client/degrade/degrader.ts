@@ -1,10 +1,10 @@
 import { levelWord } from '../../core/quorum/quorum-spec.ts';
-import type { Call } from '../call.ts';
+import type { Call } from '../calls/call.ts';
 import { ClientError } from '../client-error.ts';
 import { Deadline } from '../requests/deadline.ts';
 import type { NodeResponse } from '../requests/response.ts';
 import type { Transport } from '../requests/transport.ts';
-import { factsOf } from '../results.ts';
+import { factsOf } from '../values/results.ts';
 import { DegradableCall, type DegradeDeps } from './degradable-call.ts';
 import { type DegradeOptions, report } from './degrade-options.ts';
 import { NodeViews } from './node-views.ts';

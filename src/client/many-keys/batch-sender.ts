@@ -1,6 +1,6 @@
-import type { ClientCalls } from '../client-calls.ts';
+import type { ClientCalls } from '../calls/client-calls.ts';
+import { bucketPath } from '../calls/object-path.ts';
 import { type ClientError, withOutcome } from '../client-error.ts';
-import { bucketPath } from '../object-path.ts';
 import { type NodeResponse, writeProblemOf } from '../requests/response.ts';
 import { isTimeout, NODE_FAILED } from '../requests/round.ts';
 import type { Transport } from '../requests/transport.ts';

@@ -10,13 +10,13 @@ import {
   type PutOptions,
   RESULT_FIELDS,
   rejectUnknown,
-} from '../call-options.ts';
+} from '../calls/call-options.ts';
+import { contextOf, optionsFor, sentConditions, valueContext } from '../calls/conditions.ts';
+import { definedFields } from '../calls/defined-fields.ts';
+import { checkBucketAndKey } from '../calls/object-path.ts';
 import { badOption, ClientError } from '../client-error.ts';
-import { contextOf, optionsFor, sentConditions, valueContext } from '../conditions.ts';
-import { definedFields } from '../defined-fields.ts';
-import { checkBucketAndKey } from '../object-path.ts';
-import { patchText, type SentPatch } from '../patches.ts';
 import { badResponse, detailsIn, type Fields, fieldsOf, type NodeResponse, outcomeOf } from '../requests/response.ts';
+import { patchText, type SentPatch } from '../values/patches.ts';
 import {
   contentOf,
   exactExpiry,
@@ -27,8 +27,8 @@ import {
   type WrittenResult,
   withContent,
   withoutContent,
-} from '../results.ts';
-import { bytesOf, type EncodedBytes, encodeValue, hasBytes, type StoredValue } from '../stored-value.ts';
+} from '../values/results.ts';
+import { bytesOf, type EncodedBytes, encodeValue, hasBytes, type StoredValue } from '../values/stored-value.ts';
 import { decodedBody } from './decoded-body.ts';
 
 export type BatchItem =

@@ -1,7 +1,7 @@
-import type { ReadOptions } from '../call-options.ts';
-import type { SentOptions } from '../client-calls.ts';
-import { checkBucketAndKey } from '../object-path.ts';
-import type { ReadResult, WriteResult } from '../results.ts';
+import type { ReadOptions } from '../calls/call-options.ts';
+import type { SentOptions } from '../calls/client-calls.ts';
+import { checkBucketAndKey } from '../calls/object-path.ts';
+import type { ReadResult, WriteResult } from '../values/results.ts';
 import type { SentItem } from './batch.ts';
 import type { BatchedCall, BatchedResult } from './call-batcher.ts';
 

@@ -1,6 +1,6 @@
 import { setTimeout } from 'node:timers/promises';
 import { jitteredBackoffMs } from '../../core/backoff.ts';
-import type { BatchOptions } from '../call-options.ts';
+import type { BatchOptions } from '../calls/call-options.ts';
 import { ClientError } from '../client-error.ts';
 import { NODE_FAILED } from '../requests/round.ts';
 

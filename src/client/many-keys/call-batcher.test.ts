@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { BatchOptions } from '../call-options.ts';
+import type { BatchOptions } from '../calls/call-options.ts';
 import { ClientError, type ProblemFields } from '../client-error.ts';
 import type { FailedResult, SentItem } from './batch.ts';
 import { CallBatcher } from './call-batcher.ts';

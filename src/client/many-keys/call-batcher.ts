@@ -1,10 +1,10 @@
 // The fake timers of a program's tests stop the global `setImmediate`.
 import { setImmediate } from 'node:timers';
 import { setTimeout } from 'node:timers/promises';
-import type { BatchOptions } from '../call-options.ts';
+import type { BatchOptions } from '../calls/call-options.ts';
 import { ClientError } from '../client-error.ts';
 import { isTimeout, NODE_FAILED } from '../requests/round.ts';
-import type { ReadResult, WrittenResult } from '../results.ts';
+import type { ReadResult, WrittenResult } from '../values/results.ts';
 import type { FailedResult, SentItem } from './batch.ts';
 
 export type BatchedResult = ReadResult | WrittenResult;

@@ -1,14 +1,14 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { jitteredBackoffMs } from '../../core/backoff.ts';
+import { contextOf } from '../calls/conditions.ts';
 import { ClientError } from '../client-error.ts';
-import { contextOf } from '../conditions.ts';
 import { reasonOf } from '../http/reason-of.ts';
 import type { Credentials } from '../requests/credentials.ts';
 import { whenAborted } from '../requests/deadline.ts';
 import { linesOf, openStream } from '../requests/open-stream.ts';
 import { badResponse, describedProblem, fieldsOf, jsonOf, type NodeResponse } from '../requests/response.ts';
-import { siblingsOf } from '../results.ts';
 import type { NodeOrder } from '../routing/node-order.ts';
+import { siblingsOf } from '../values/results.ts';
 import type { ListedEntry } from './listing.ts';
 
 export interface Feed {

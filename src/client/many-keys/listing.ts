@@ -1,12 +1,12 @@
 import { keyOf } from '../../core/ids.ts';
 import { type KeyBounds, keyRange } from '../../core/key-range.ts';
 import { sharedPartitionKey } from '../../core/ring/partition-key.ts';
-import type { ListOptions } from '../call-options.ts';
+import type { ListOptions } from '../calls/call-options.ts';
+import { contextOf } from '../calls/conditions.ts';
 import { ClientError } from '../client-error.ts';
-import { contextOf } from '../conditions.ts';
 import type { Fields } from '../requests/response.ts';
 import { badResponse, fieldsOf, jsonOf, type NodeResponse } from '../requests/response.ts';
-import { type Sibling, siblingsOf } from '../results.ts';
+import { type Sibling, siblingsOf } from '../values/results.ts';
 import { decodedBody } from './decoded-body.ts';
 
 /** Some keys of a bucket, in byte order of their UTF-8, or with `reverse` in the opposite order. */

@@ -1,5 +1,5 @@
 import { isByZone } from '../../core/quorum/quorum-spec.ts';
-import type { DeleteOptions, DeletePrefixOptions, ScanOptions } from '../call-options.ts';
+import type { DeleteOptions, DeletePrefixOptions, ScanOptions } from '../calls/call-options.ts';
 import { ClientError, withOutcome } from '../client-error.ts';
 import { BULK_TIMEOUT_MS, BulkRetries, bulkWriteR } from './bulk-retries.ts';
 import { checkComplete, type ListPage } from './listing.ts';

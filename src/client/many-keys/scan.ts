@@ -1,6 +1,6 @@
 import { bufferOf } from '../../core/bytes.ts';
 import { Semaphore } from '../../core/semaphore.ts';
-import type { ListOptions } from '../call-options.ts';
+import type { ListOptions } from '../calls/call-options.ts';
 import { type ListedLines, NEWLINE } from './listing.ts';
 
 export interface ScannedPage {

@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { FACTS, listenAlone } from '../../../test/support/canned-server.ts';
 import { StoppedNode } from '../../../test/support/stopped-node.ts';
-import type { ClientOptions } from '../call-options.ts';
+import type { ClientOptions } from '../calls/call-options.ts';
 import { QuorateClient } from '../quorate-client.ts';
 
 const running: (() => unknown)[] = [];

@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { type ConnectionOptions, checkServerIdentity, createSecureContext, type SecureContext } from 'node:tls';
-import type { ClientOptions } from '../call-options.ts';
+import type { ClientOptions } from '../calls/call-options.ts';
 import { badOption } from '../client-error.ts';
 
 export interface Credentials {

@@ -8,7 +8,7 @@ import {
   type RecordedRequest,
 } from '../../../test/support/canned-server.ts';
 import { packDocument } from '../../platform/encoding/message-pack.ts';
-import type { ClientOptions } from '../call-options.ts';
+import type { ClientOptions } from '../calls/call-options.ts';
 import { QuorateClient } from '../quorate-client.ts';
 
 const servers: CannedServer[] = [];

@@ -1,7 +1,7 @@
 import { bufferOf } from '../../core/bytes.ts';
 import type { WriteOutcome } from '../../platform/contracts/errors.ts';
+import { definedFields } from '../calls/defined-fields.ts';
 import { ClientError, type ProblemFields, withOutcome } from '../client-error.ts';
-import { definedFields } from '../defined-fields.ts';
 import type { HttpResponse } from '../http/http-response.ts';
 
 export interface NodeResponse extends HttpResponse {

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { afterEach, describe, expect, it } from 'vitest';
 import { FACTS, listenAlone } from '../../../test/support/canned-server.ts';
-import type { ClientOptions } from '../call-options.ts';
+import type { ClientOptions } from '../calls/call-options.ts';
 import { QuorateClient } from '../quorate-client.ts';
 import { WARM_CALLS } from './hedging.ts';
 

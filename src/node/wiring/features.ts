@@ -6,10 +6,10 @@ import { createCollections } from '../../features/collections/create-collections
 import { createFeeds } from '../../features/feeds/create-feeds.ts';
 import { createLinearizable } from '../../features/linearizable/create-linearizable.ts';
 import { createListings } from '../../features/listings/create-listings.ts';
+import { KeyService } from '../../keys/key-service.ts';
 import type { ReplicaObserver } from '../../replication/replica/partition/partition-replica.ts';
 import { createRedisSharing } from '../../server/redis/create-sharing.ts';
 import { readUpdate } from '../../server/redis/keys/update.ts';
-import { KeyService } from '../key-service.ts';
 import type { CoordinatorLayer } from './coordinator-layer.ts';
 import type { NodeBase } from './membership-layer.ts';
 import type { ReplicaLayer } from './replica-layer.ts';

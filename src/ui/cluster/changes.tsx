@@ -1,8 +1,8 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { BeforeAndAfter, ClusterView, PlanView } from '../../admin/api.ts';
-import type { ClusterChange } from '../../client/cluster-admin.ts';
-import { changesNamed } from '../../client/named-changes.ts';
+import type { ClusterChange } from '../../client/admin/cluster-admin.ts';
+import { changesNamed } from '../../client/admin/named-changes.ts';
 import { request, sendJson, sentence } from '../api.ts';
 import { DestructiveButton } from '../destructive-button.tsx';
 import { bytes, count, percent } from '../format.ts';

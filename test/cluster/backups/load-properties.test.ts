@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import { TargetBucket } from '../../../src/cli/load/target-bucket.ts';
-import type { BucketChanges } from '../../../src/client/property-change.ts';
+import type { BucketChanges } from '../../../src/client/admin/property-change.ts';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
 import type { LocalCluster } from '../../../src/testing/local-cluster.ts';
 import { quorate } from '../../support/command-line.ts';

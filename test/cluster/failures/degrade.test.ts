@@ -2,10 +2,10 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type { ClientOptions } from '../../../src/client/call-options.ts';
+import type { ClientOptions } from '../../../src/client/calls/call-options.ts';
 import { ClientError } from '../../../src/client/client-error.ts';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
-import { valuesOf } from '../../../src/client/update-key.ts';
+import { valuesOf } from '../../../src/client/update/update-key.ts';
 import { eventually } from '../../support/eventually.ts';
 import { type ClusterOptions, RealCluster } from '../support/real-cluster.ts';
 

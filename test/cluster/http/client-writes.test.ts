@@ -1,9 +1,9 @@
 /** The client's retries, the outcomes of its failed writes, and what an update keeps. */
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import type { ClientOptions, UpdateOptions } from '../../../src/client/call-options.ts';
+import type { ClientOptions, UpdateOptions } from '../../../src/client/calls/call-options.ts';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
-import { DELETE } from '../../../src/client/update-key.ts';
+import { DELETE } from '../../../src/client/update/update-key.ts';
 import { closedAddress, listenAlone } from '../../support/canned-server.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 

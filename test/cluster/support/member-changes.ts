@@ -1,5 +1,5 @@
 import { expect } from 'vitest';
-import type { ClusterChange } from '../../../src/client/cluster-admin.ts';
+import type { ClusterChange } from '../../../src/client/admin/cluster-admin.ts';
 import type { QuorateClient } from '../../../src/client/quorate-client.ts';
 import type { RealCluster } from './real-cluster.ts';
 

@@ -211,7 +211,7 @@ export const REQUEST_PARAMETERS: Readonly<Record<string, Parameter>> = {
   Authorization: { testedIn: 'src/server/http/access.slow.test.ts' },
   Host: { testedIn: 'src/server/http/browser/origin-policy.test.ts' },
   'Sec-Fetch-Site': { testedIn: 'src/server/http/browser/origin-policy.test.ts' },
-  'Quorate-Key': { testedIn: 'src/client/key-header.test.ts' },
+  'Quorate-Key': { testedIn: 'src/client/calls/key-header.test.ts' },
   traceparent: { testedIn: 'src/server/http/request/traceparent.test.ts' },
 };
 

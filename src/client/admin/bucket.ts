@@ -1,0 +1,89 @@
+import type { DeletionView, EffectiveProperties } from '../../admin/api.ts';
+import type { BucketProperties } from '../../core/cluster/bucket-properties.ts';
+import type { UsageOfBucket } from '../../replication/coordinator/api.ts';
+import { checkOptions, namesOf, rejectUnknown, type SignalOption } from '../calls/call-options.ts';
+import { type ClientCalls, queryString } from '../calls/client-calls.ts';
+import { badOption, type ClientError } from '../client-error.ts';
+import { documentOf, problemOf } from '../requests/response.ts';
+import { type BucketChanges, ownPropertiesOf, PropertyChange } from './property-change.ts';
+
+export interface ConfigureOptions extends SignalOption {
+  /**
+   * Called if some members are not known to have the change. One that is cut off applies the old properties meanwhile.
+   * `noLeader`: the error that the call has overlooked, because one node has shown that nothing would change.
+   */
+  readonly onUnconfirmed?: ((members: readonly string[], noLeader?: ClientError) => void) | undefined;
+}
+
+const PROPERTIES = namesOf<BucketProperties>()(
+  'r',
+  'w',
+  'writeR',
+  'sloppy',
+  'conflict',
+  'ttl',
+  'valueBytes',
+  'quotaBytes',
+);
+
+/** One bucket as a whole: its properties, its counts, and its deletion. */
+export class Bucket {
+  constructor(
+    private readonly name: string,
+    private readonly calls: ClientCalls,
+  ) {}
+
+  /** The effective properties: the bucket's own, otherwise the cluster's. */
+  async properties(options: SignalOption = {}): Promise<EffectiveProperties> {
+    return this.calls.view<EffectiveProperties>(`/v1/buckets/${this.name}`, options, [
+      'r',
+      'w',
+      'conflict',
+      'valueBytes',
+    ]);
+  }
+
+  /**
+   * Only the properties that were set for this bucket. It needs no `admin` right, but `read` on the bucket or on
+   * `prefix`. Undefined if the node does not send them.
+   */
+  async ownProperties(
+    options: SignalOption & { readonly prefix?: string | undefined } = {},
+  ): Promise<BucketProperties | undefined> {
+    checkOptions(options, 'signal', ['prefix']);
+    const { prefix, signal } = options;
+    const path = `/v1/kv/${this.name}${queryString({ prefix, limit: 1 })}`;
+    const response = await this.calls.send({ method: 'GET', path, use: { bucket: this.name }, signal });
+    if (response.status !== 200) throw problemOf(response);
+    return ownPropertiesOf(response);
+  }
+
+  /** The numbers of keys and bytes, and how exact they are. No key is read for them. */
+  async usage(options: SignalOption = {}): Promise<UsageOfBucket> {
+    return this.calls.view<UsageOfBucket>(`/v1/buckets/${this.name}/usage`, options, ['keys', 'bytes', 'accuracy']);
+  }
+
+  /**
+   * Changes properties: `{ ttl: '12h', r: null }`. Concurrent changes may undo each other. While no known node has a
+   * metadata leader, it succeeds only if the bucket has these properties already. Errors: `no-leader` otherwise.
+   */
+  async configure(changes: BucketChanges, options: ConfigureOptions = {}): Promise<void> {
+    rejectUnknown(changes, PROPERTIES, []);
+    checkOptions(options, 'signal', ['onUnconfirmed']);
+    const { signal, onUnconfirmed = () => {} } = options;
+    if (typeof onUnconfirmed !== 'function')
+      throw badOption(`onUnconfirmed: expected a function, not ${String(onUnconfirmed)}`);
+    const { unconfirmed, noLeader } = await new PropertyChange(this.calls, this.name, changes, signal).run();
+    if (noLeader !== undefined) onUnconfirmed(unconfirmed, noLeader);
+    else if (unconfirmed.length > 0) onUnconfirmed(unconfirmed);
+  }
+
+  /**
+   * Deletes the bucket with all keys and properties. If the result has `deleting`, the nodes go on by themselves, and
+   * {@link properties} shows when they are done. Errors: `not-found` if it has neither keys nor properties.
+   */
+  async delete(options: SignalOption = {}): Promise<DeletionView> {
+    const response = await this.calls.request('DELETE', `/v1/buckets/${this.name}`, options);
+    return response.status === 204 ? {} : documentOf<DeletionView>(response, 'deleting', 'waitsFor');
+  }
+}

@@ -1,0 +1,47 @@
+import { expect, it, onTestFinished } from 'vitest';
+import { type CannedAnswer, CannedServer, problem } from '../../../test/support/canned-server.ts';
+import { QuorateClient } from '../quorate-client.ts';
+
+/** A node without a leader, in whose state of this epoch the bucket `b` has these properties. */
+async function leaderless(id: string, epoch: number, properties: object, more: object = {}): Promise<string> {
+  const json = (body: object) => ({ status: 200, headers: { 'quorate-node': id }, body: JSON.stringify(body) });
+  const server = await CannedServer.start(({ method, target }): CannedAnswer => {
+    if (method === 'PUT') return problem(503, 'no-leader', 'No metadata leader', 'no majority');
+    if (target === '/v1/buckets') return json({ buckets: [{ bucket: 'b', properties }], ...more });
+    return json({ epoch, leader: null, members: [{ id: 'n1' }, { id: 'n2' }] });
+  });
+  onTestFinished(() => server.stop());
+  return server.address;
+}
+
+it('without a leader, the node with the latest state decides whether the properties hold', async () => {
+  const urls = [await leaderless('n1', 3, { ttl: '1h' }), await leaderless('n2', 4, { ttl: '2h' })];
+  const bucket = new QuorateClient(urls).bucket('b');
+  await expect(bucket.configure({ ttl: '1h' })).rejects.toMatchObject({ code: 'no-leader' });
+  const unconfirmed: string[] = [];
+  await bucket.configure({ ttl: '2h' }, { onUnconfirmed: (members) => unconfirmed.push(...members) });
+  expect(unconfirmed).toEqual(['n1']);
+});
+
+it.each(['converting', 'deleting'])('the properties of a bucket that is %s do not hold', async (state) => {
+  const client = new QuorateClient([await leaderless('n1', 3, { conflict: 'refuse' }, { [state]: ['b'] })]);
+  await expect(client.bucket('b').configure({ conflict: 'linearizable' })).rejects.toMatchObject({ code: 'no-leader' });
+});
+
+it.each([
+  ['its header', { 'quorate-properties': '{"r":1}' }, ['/v1/buckets/b', '/v1/buckets/b']],
+  ['the list of buckets, if it sends no header', {}, ['/v1/buckets/b', '/v1/buckets', '/v1/buckets/b']],
+])('a change keeps the other properties that a node has in %s', async (_, headers, expected) => {
+  const targets: string[] = [];
+  let sent: unknown;
+  const server = await CannedServer.start(({ method, target, body }): CannedAnswer => {
+    if (target.startsWith('/v1/buckets')) targets.push(target);
+    if (method === 'PUT') sent = JSON.parse(`${body}`);
+    if (method === 'PUT') return { status: 204 };
+    if (target === '/v1/buckets/b') return { status: 200, headers, body: '{"r":1,"w":"quorum"}' };
+    return { status: 200, body: JSON.stringify({ buckets: [{ bucket: 'b', properties: { r: 1 } }] }) };
+  });
+  onTestFinished(() => server.stop());
+  await new QuorateClient([server.address]).bucket('b').configure({ ttl: '1h' });
+  expect([targets, sent]).toEqual([expected, { r: 1, ttl: '1h' }]);
+});
