@@ -29,12 +29,11 @@ describe('a document with a section', () => {
 
 describe('the command', () => {
   const EMPTY = `# Title\n\n${BEGIN}\n${END}\n${markersOf('bad-node').join('\n')}\n`;
-  const PAGES = ['README.md', 'docs/inside/results.md', 'docs/inside/evidence.md'];
+  const PAGES = ['README.md', 'docs/inside/results.md'];
   const REPORT = aFullReport();
   let root = '';
   let results = '';
-  const update = (check: boolean) =>
-    updateDocs({ root, results, badNode: join(root, 'bad-node'), runs: join(root, 'runs.jsonl'), check }, () => {});
+  const update = (check: boolean) => updateDocs({ root, results, badNode: join(root, 'bad-node'), check }, () => {});
   const pages = () => Promise.all(PAGES.map((page) => readFile(join(root, page), 'utf8')));
 
   beforeEach(async () => {
@@ -42,7 +41,6 @@ describe('the command', () => {
     results = join(root, 'report.json');
     await mkdir(join(root, 'docs', 'inside'), { recursive: true });
     for (const page of PAGES) await writeFile(join(root, page), EMPTY);
-    await writeFile(join(root, 'runs.jsonl'), '');
     await mkdir(join(root, 'bad-node'));
     for (const run of [1, 2, 3])
       await writeFile(join(root, 'bad-node', `${run}.json`), JSON.stringify(aBadNodeReport()));
@@ -53,13 +51,9 @@ describe('the command', () => {
   it('writes the pages that have reports, but none with --check', async () => {
     await writeReport(results, REPORT);
     expect(await update(true)).toBe(1);
-    expect(await pages()).toEqual([EMPTY, EMPTY, EMPTY]);
+    expect(await pages()).toEqual([EMPTY, EMPTY]);
     expect(await update(false)).toBe(0);
-    expect(await pages()).toEqual([
-      EMPTY,
-      expect.stringContaining('[report](../../report.json)'),
-      expect.stringContaining('No long run of release '),
-    ]);
+    expect(await pages()).toEqual([EMPTY, expect.stringContaining('[report](../../report.json)')]);
     expect(await update(true)).toBe(0);
   });
 
@@ -103,7 +97,7 @@ describe('the command', () => {
   ])('refuses a report if %s', async (reason, changes) => {
     await writeReport(results, { ...REPORT, ...changes });
     await expect(update(false)).rejects.toThrow(`${results} cannot be published: ${reason}`);
-    expect((await pages()).slice(0, 2)).toEqual([EMPTY, EMPTY]);
+    expect(await pages()).toEqual([EMPTY, EMPTY]);
   });
 
   it('writes the table and the plot of quorums, unless requests have failed', async () => {
@@ -124,7 +118,7 @@ describe('the command', () => {
 
 it('has written the pages of this repository from the committed results', async () => {
   const output: string[] = [];
-  const files = { root: '.', results: 'bench/results/report.json', runs: 'bench/results/long-runs.jsonl' };
+  const files = { root: '.', results: 'bench/results/report.json' };
   const code = await updateDocs({ ...files, badNode: 'bench/results/bad-node', check: true }, (text) =>
     output.push(text),
   );

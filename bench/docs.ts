@@ -9,7 +9,6 @@ import { quorumsPlot } from './quorums/plot.ts';
 import { quorumsReport } from './quorums/report.ts';
 import { problemsOf, quorumsSection } from './quorums/text.ts';
 import type { BenchReport, Machine } from './report/bench-report.ts';
-import { longRunsTable, readLongRuns, releaseOfClone } from './report/long-runs.ts';
 import { BUSY_SHARE_MAX, isBusy } from './report/method.ts';
 import { parseAs, readReport } from './report/report-file.ts';
 import { type PublishedPart, resultsSection } from './report/results-text.ts';
@@ -19,7 +18,7 @@ import { percent } from './report/units.ts';
 import { invalidity, tallyOf } from './report/validity.ts';
 
 /** A page has at most one generated section of each name. */
-type SectionName = 'bench' | 'etcd' | 'bad-node' | 'quorums' | 'quorums-down' | 'ycsb' | 'timeline' | 'gate';
+type SectionName = 'bench' | 'etcd' | 'bad-node' | 'quorums' | 'quorums-down' | 'ycsb' | 'timeline';
 
 export const markersOf = (name: SectionName) => [`<!-- ${name}:begin -->`, `<!-- ${name}:end -->`] as const;
 
@@ -35,15 +34,13 @@ export interface DocsOptions {
   readonly results: string;
   /** The folder with the reports of `bad-node`. */
   readonly badNode: string;
-  /** The outcomes of long runs. */
-  readonly runs: string;
   /** Write nothing, and only compare. */
   readonly check?: boolean;
 }
 
 /** Resolves to the exit code: 1 if a checked page is out of date. Rejects if the report must not be published. */
 export async function updateDocs(options: DocsOptions, say: (text: string) => void): Promise<number> {
-  const { root, results, badNode, runs, check = false } = options;
+  const { root, results, badNode, check = false } = options;
   const inside = join(root, 'docs', 'inside');
   const [figures, readme] = [join(inside, 'results.md'), join(root, 'README.md')];
   let code = 0;
@@ -62,7 +59,6 @@ export async function updateDocs(options: DocsOptions, say: (text: string) => vo
     await replace(plot, source, existsSync(plot) ? await readFile(plot, 'utf8') : '', svg);
   };
   const linkTo = (path: string): string => relative(inside, path).replaceAll('\\', '/');
-  await update(join(inside, 'evidence.md'), runs, longRunsTable(readLongRuns(runs), releaseOfClone()));
   if ((await readFile(figures, 'utf8')).includes(markersOf('bench')[0])) {
     const report = await publishable(results, 'main');
     // etcd has a section of its own.

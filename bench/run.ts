@@ -58,7 +58,6 @@ command
   .description('in a clone: write the measured parts of README.md and of the manual')
   .option('--results <file>', 'the main report; those of other parts are beside it', 'bench/results/report.json')
   .option('--bad-node <folder>', 'the reports of `bad-node`', 'bench/results/bad-node')
-  .option('--runs <file>', 'what long runs have appended with --report', 'bench/results/long-runs.jsonl')
   .option('--check', 'write nothing, and exit with 1 if a page is out of date')
   .action(async (options: Omit<DocsOptions, 'root'>) => {
     process.exitCode = await updateDocs({ ...options, root: '.' }, say);

@@ -4,12 +4,11 @@ import { DEFAULT_LOAD, partOf, positive, several, whole } from '../command/optio
 import { withRunner } from '../command/runner.ts';
 import { ownTarget } from '../command/target.ts';
 import { TIMEOUT_MS } from '../load/measure.ts';
-import { type Outcome, recorded } from '../report/long-runs.ts';
 import { checkMachine } from '../report/machine.ts';
 import { machineText } from '../report/method.ts';
 import { announce } from '../report/progress.ts';
 import { formatTable } from '../report/table.ts';
-import { count, plural } from '../report/units.ts';
+import { count } from '../report/units.ts';
 import { invalidity } from '../report/validity.ts';
 import { BUCKET_KINDS, type BucketKind, ChurnedBucket, type ChurnLoad } from './churned-bucket.ts';
 import { readingLines, verdictOn } from './figures.ts';
@@ -18,7 +17,6 @@ import { COLLECTING_FLAGS, type Reading, readingOver } from './readings.ts';
 
 interface ChurnOptions extends ChurnLoad {
   readonly minutes: number;
-  readonly report?: string;
   readonly part?: readonly BucketKind[];
 }
 
@@ -38,11 +36,8 @@ export function addChurn(bench: Command): void {
     .option('--value <bytes>', 'size of a value', whole(1, 1_048_576), 100)
     .option('--connections <count>', 'to each bucket', whole(1, 1024), 8)
     .option('--rate <perSecond>', 'operations in each bucket (default: as many as possible)', positive)
-    .option('--report <file>', 'in a clone: append a line with the outcome, for docs/inside/evidence.md')
     .action(async (options: ChurnOptions) => {
-      const command = `npm run bench -- churn${options.rate === undefined ? '' : ` --rate ${options.rate}`}`;
-      const { failures } = await recorded(options.report, command, () => churn(options));
-      if (failures.length > 0) process.exitCode = 1;
+      if (!(await churn(options))) process.exitCode = 1;
     });
 }
 
@@ -51,7 +46,8 @@ const INTERVALS = 60;
 const INTERVAL_S_MAX = 60;
 const INTERVAL_S_MIN = 1;
 
-async function churn(options: ChurnOptions): Promise<Outcome> {
+/** Resolves to whether the run has passed. */
+async function churn(options: ChurnOptions): Promise<boolean> {
   const { minutes, part: kinds = BUCKET_KINDS, keys, value } = options;
   const seconds = 60 * minutes;
   announce(seconds);
@@ -89,15 +85,9 @@ async function churn(options: ChurnOptions): Promise<Outcome> {
   const table = formatTable({ rows: [['bucket', 'errors', 'operations'], ...rows], words: 2 });
   const described = buckets.flatMap((bucket) => bucket.described.map((line) => `${line}\n`)).join('');
   process.stdout.write(`\n${table}${described}\n${text}`);
-  const wrongReads = buckets
-    .filter((bucket) => bucket.failures.has(WRONG_READ))
-    .map(({ name, failures: found }) => `${name}: ${plural(found.get(WRONG_READ) ?? 0, WRONG_READ)}`);
   const invalid = invalidity(
     buckets.map(({ name, operations, errors }) => ({ name, requests: operations, failed: errors })),
   );
   if (invalid !== undefined) process.stdout.write(`${invalid}\n`);
-  return {
-    operations: buckets.reduce((sum, bucket) => sum + bucket.operations, 0),
-    failures: [...wrongReads, ...failures, ...(invalid === undefined ? [] : [invalid])],
-  };
+  return failures.length === 0 && invalid === undefined && !buckets.some((bucket) => bucket.failures.has(WRONG_READ));
 }

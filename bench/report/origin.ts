@@ -24,7 +24,7 @@ export function commandOf(args: readonly string[]): string {
 
 /**
  * Returns the commit of a clone, with `-dirty` if it has uncommitted changes. Results and pages do not count, because
- * recording one run would otherwise mark the next.
+ * writing one report would otherwise mark the next.
  */
 export function commitOf(clone: string): string {
   const git = (...args: string[]): string =>

@@ -1,11 +1,10 @@
 import { execFileSync } from 'node:child_process';
-import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { Gate } from './gate.ts';
-import { EVIDENCE } from './inputs.ts';
-import { RESULTS } from './results.ts';
+import { RESULTS, tableOf } from './results.ts';
 import { SEED, type Stage } from './stages.ts';
 
 /** Logs its arguments. A file in its folder can make step b misbehave. */
@@ -34,12 +33,18 @@ beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'quorate-gate-test-'));
   execFileSync('git', ['init', '--quiet', root]);
   append('.ci/install', '#!/bin/sh\necho "$@" >> installed\n');
-  append(EVIDENCE, '<!-- gate:begin --><!-- gate:end -->');
   append('test/a.ts', "import './helper.ts';");
   append('test/helper.ts', "start('test/program.js');");
-  for (const path of [RESULTS, 'test/b.ts', 'test/program.ts', 'src/main.ts']) append(path);
+  for (const path of ['test/b.ts', 'test/program.ts', 'src/main.ts']) append(path);
 });
 afterEach(() => rmSync(root, { recursive: true }));
+
+/** Returns the rows that `--status` prints. */
+function status(): string {
+  const gate = new Gate(root, STAGES, () => {});
+  const { rows } = tableOf(STAGES.map((stage) => gate.stateOf(stage)));
+  return rows.map((row) => row.join(' | ')).join('\n');
+}
 
 /** Resolves to the names of the steps that have run. */
 async function runGate({ signal } = new AbortController()): Promise<string> {
@@ -49,10 +54,10 @@ async function runGate({ signal } = new AbortController()): Promise<string> {
   return read('log');
 }
 
-it('installs what its stages need, runs each step once, and writes the table', async () => {
+it('installs what its stages need, runs each step once, and keeps the results', async () => {
   expect([await runGate(), await runGate()]).toEqual(['abu', '']);
   expect(read('installed')).toBe('disks\nfirefox\n');
-  expect(read(EVIDENCE)).toMatch(/has passed the gate.*\| store \| passed \| \w+ \| 4 tests \|/s);
+  expect(status()).toMatch(/store \| passed \| \w+ \| 4 tests \|/s);
 });
 
 it.each([
@@ -77,7 +82,7 @@ it('resumes with an interrupted step, even if that has exited with 0', async () 
   await expect.poll(() => read('log')).toBe('ab');
   interruption.abort();
   await expect(running).rejects.toThrow('aborted');
-  expect(read(EVIDENCE)).toMatch(/not passed.*store \| 1 of 2 steps run.*ui \| not run/s);
+  expect(status()).toMatch(/store \| 1 of 2 steps run.*ui \| not run/s);
   rmSync(join(root, 'hang'));
   expect(await runGate()).toBe('bu');
 });
@@ -85,11 +90,38 @@ it('resumes with an interrupted step, even if that has exited with 0', async () 
 it('continues after a failure, and does not retry it', async () => {
   append('fail');
   expect([await runGate(), await runGate()]).toEqual(['abu', '']);
-  expect(read(EVIDENCE)).toMatch(/not passed.*store \| FAILED in 1 of 2 steps/s);
+  expect(status()).toMatch(/store \| FAILED in 1 of 2 steps/s);
+});
+
+it('shows the counts that a step reports', async () => {
+  const program = `require('fs').writeFileSync(process.env.GATE_COUNTS_FILE, '{"seeds":3,"faults":40}')`;
+  const stage = { name: 'seeds', needs: [], steps: [{ args: ['-e', program], tests: [] }] };
+  const gate = new Gate(root, [stage], () => {});
+  await gate.run(stage, new AbortController().signal);
+  expect(tableOf([gate.stateOf(stage)]).rows[1]).toContain('3 seeds, 40 faults');
+});
+
+it('reads the concatenated results of several clones, in which a failure outweighs a pass', async () => {
+  const clone = `${root}-clone`;
+  cpSync(root, clone, { recursive: true });
+  onTestFinished(() => rmSync(clone, { recursive: true }));
+  const runIn = async (folder: string, name: string) => {
+    const gate = new Gate(folder, STAGES, () => {});
+    for (const stage of STAGES) if (stage.name === name) await gate.run(stage, new AbortController().signal);
+    return readFileSync(join(folder, RESULTS), 'utf8');
+  };
+  await runIn(root, 'store');
+  append(RESULTS, await runIn(clone, 'ui'));
+  expect(status()).toMatch(/store \| passed.*ui \| passed/s);
+
+  writeFileSync(join(clone, 'fail'), '');
+  append(RESULTS, await runIn(clone, 'store'));
+  expect(status()).toMatch(/store \| FAILED in 1 of 2 steps \| \w+ \| 4 tests.*ui \| passed/s);
 });
 
 it('keeps no result of a step whose code has changed while it ran', async () => {
   append('edit');
   await expect(runGate()).rejects.toThrow('the code has changed');
-  expect(read(EVIDENCE)).toContain('1 of 2 steps run');
+  writeFileSync(join(root, 'src/main.ts'), '\n');
+  expect(status()).toContain('1 of 2 steps run');
 });

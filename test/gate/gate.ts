@@ -1,10 +1,7 @@
 import { execFileSync } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { withSection } from '../../bench/docs.ts';
-import { markdownTable } from '../../bench/report/table.ts';
-import { EVIDENCE, Inputs } from './inputs.ts';
-import { hasPassed, RESULTS, type Result, readResults, type StageState, tableOf, writeResults } from './results.ts';
+import { Inputs } from './inputs.ts';
+import { appendResult, RESULTS, type Result, readResults, type StageState } from './results.ts';
 import { runStep } from './run-step.ts';
 import type { Stage, Step } from './stages.ts';
 
@@ -15,7 +12,7 @@ export class Gate {
 
   constructor(
     private readonly root: string,
-    private readonly stages: readonly Stage[],
+    stages: readonly Stage[],
     private readonly say: (line: string) => void,
   ) {
     const inputs = new Inputs(root);
@@ -33,7 +30,7 @@ export class Gate {
       if (new Inputs(this.root).fingerprint(step) !== fingerprint)
         throw new Error('the code has changed during the run, so the last step does not count');
       this.results.push(result);
-      this.save();
+      appendResult(join(this.root, RESULTS), result);
     }
   }
 
@@ -41,20 +38,9 @@ export class Gate {
     return { name, steps: steps.length, results: steps.flatMap((step) => this.resultOf(step) ?? []) };
   }
 
-  /** Writes the results that stand, and their table. */
-  save(): void {
-    const states = this.stages.map((stage) => this.stateOf(stage));
-    writeResults(
-      join(this.root, RESULTS),
-      states.flatMap(({ results }) => results),
-    );
-    const verdict = `**This release has ${states.every(hasPassed) ? '' : 'not '}passed the gate.**`;
-    const page = join(this.root, EVIDENCE);
-    const section = `${verdict}\n\n${markdownTable(tableOf(states))}`;
-    writeFileSync(page, withSection(readFileSync(page, 'utf8'), section, page, 'gate'));
-  }
-
+  /** If several clones have run the step, a pass in one does not hide a failure in another. */
   private resultOf(step: Step): Result | undefined {
-    return this.results.find(({ fingerprint }) => fingerprint === this.fingerprints.get(step));
+    const found = this.results.filter(({ fingerprint }) => fingerprint === this.fingerprints.get(step));
+    return found.find(({ passed }) => !passed) ?? found[0];
   }
 }

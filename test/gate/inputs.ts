@@ -6,15 +6,13 @@ import { join, posix } from 'node:path';
 import { transformSync } from 'esbuild';
 import type { Step } from './stages.ts';
 
-export const EVIDENCE = 'docs/inside/evidence.md';
-
 const BUILD = ['package.json', 'package-lock.json', 'tsconfig.json', 'cluster.yaml', 'deploy/build.mjs'];
 const isProduct = (path: string): boolean =>
   BUILD.includes(path) || (/^src\/(?!ui\/)/.test(path) && !path.endsWith('.test.ts'));
 /** The examples in `docs/` are text: the manual shows their comments. */
 const isCode = (path: string): boolean => /\.(tsx?|mjs)$/.test(path) && !path.startsWith('docs/');
-/** The gate writes the page. The suites decide which steps there are, but not what a step does. */
-const IGNORED = [EVIDENCE, 'test/tiers/suites.ts'];
+/** The page quotes the gate's results. The suites decide which steps there are, but not what a step does. */
+const IGNORED = ['docs/inside/evidence.md', 'test/tiers/suites.ts'];
 const COMMENT_LINES = /^\s*(\/\/|\/\*|\*).*\n/gm;
 
 /** A snapshot of a clone's files, committed or not. */

@@ -8,7 +8,7 @@ import { STAGES } from './stages.ts';
 
 const NAMES = STAGES.map(({ name }) => name);
 const USAGE = `usage: npm run gate -- [--status] [STAGE...]
-  --status  run nothing, and only update the table
+  --status  run nothing, and only print the table
   STAGE     default: all of ${NAMES.join(', ')}`;
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
@@ -27,7 +27,6 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
 
 const chosen = STAGES.filter(({ name }) => names.length === 0 || names.includes(name));
 const gate = new Gate('.', STAGES, say);
-gate.save();
 try {
   // The fingerprints are taken by now. A file that has changed since the last build must not pass as tested.
   execSync('npm run --silent build', { stdio: 'inherit' });

@@ -1,11 +1,13 @@
-/** The results of the gate's steps: their file, which is committed, and their table. */
-import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+/** The results of the gate's steps: their file and their table. */
+import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { z } from 'zod';
 import { parseAs } from '../../bench/report/report-file.ts';
 import type { Table } from '../../bench/report/table.ts';
 import { count, duration, NOT_MEASURED } from '../../bench/report/units.ts';
 
-export const RESULTS = 'bench/results/gate.jsonl';
+/** One result in each line, in any order, so the files of several clones can be concatenated. */
+export const RESULTS = '.cache/gate.jsonl';
 
 const result = z.object({
   fingerprint: z.string(),
@@ -14,7 +16,6 @@ const result = z.object({
   command: z.string(),
   commit: z.string(),
   seconds: z.number(),
-  /** By what is counted, such as `tests` or `seeds`. */
   counts: z.record(z.string(), z.number()),
 });
 export type Result = z.infer<typeof result>;
@@ -31,9 +32,9 @@ export function readResults(file: string): Result[] {
   return lines.flatMap((line, i) => (line === '' ? [] : parseAs(result, line, `${file}, line ${i + 1}`)));
 }
 
-export function writeResults(file: string, results: readonly Result[]): void {
-  writeFileSync(`${file}.new`, results.map((one) => `${JSON.stringify(one)}\n`).join(''));
-  renameSync(`${file}.new`, file);
+export function appendResult(file: string, added: Result): void {
+  mkdirSync(dirname(file), { recursive: true });
+  appendFileSync(file, `${JSON.stringify(added)}\n`);
 }
 
 export const hasPassed = ({ steps, results }: StageState): boolean =>

@@ -3,11 +3,11 @@ import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { readLongRuns } from '../../bench/report/long-runs.ts';
 import { commitOf } from '../../bench/report/origin.ts';
 import type { Tally } from '../support/closing-line.ts';
+import type { Counts } from './counts.ts';
 import type { Result } from './results.ts';
-import { REPORT, SEED, type Step } from './stages.ts';
+import { SEED, type Step } from './stages.ts';
 
 /** A step that hangs is killed, and counts as failed. */
 const STEP_MS_MAX = 3_600_000;
@@ -19,18 +19,13 @@ export async function runStep(root: string, step: Step, fingerprint: string, sig
   signal.throwIfAborted();
   const folder = mkdtempSync(join(tmpdir(), 'quorate-gate-'));
   try {
-    const [report, tally] = [join(folder, 'report.jsonl'), join(folder, 'tally.json')];
+    const [report, tally] = [join(folder, 'counts.json'), join(folder, 'tally.json')];
     const args = step.args.map((arg) => (arg === SEED ? `${Number.parseInt(fingerprint.slice(0, 7), 16)}` : arg));
-    const command = ['node', ...args].join(' ').replace(` --report ${REPORT}`, '');
+    const command = ['node', ...args].join(' ');
     // With CI set, a test that is skipped for lack of a program counts as failed.
-    const env = { ...process.env, CI: 'true', TEST_TALLY_FILE: tally };
+    const env = { ...process.env, CI: 'true', TEST_TALLY_FILE: tally, GATE_COUNTS_FILE: report };
     const startMs = performance.now();
-    const passed = await succeeds(
-      args.map((arg) => (arg === REPORT ? report : arg)),
-      root,
-      env,
-      signal,
-    );
+    const passed = await succeeds(args, root, env, signal);
     // The simulator exits with 0 when it is interrupted.
     signal.throwIfAborted();
     const counts = step.counts ?? countsIn(report, tally);
@@ -74,9 +69,9 @@ async function succeeds(args: string[], cwd: string, env: NodeJS.ProcessEnv, sig
   return code === 0;
 }
 
-function countsIn(report: string, tally: string): Result['counts'] {
-  const [run] = existsSync(report) ? readLongRuns(report) : [];
-  if (run !== undefined) return { seeds: run.seeds ?? 0, faults: run.faults ?? 0, operations: run.operations };
-  const files: Tally[] = existsSync(tally) ? Object.values(JSON.parse(readFileSync(tally, 'utf8'))) : [];
+/** The tally of tests comes first, because a test may run a program that reports counts. */
+function countsIn(report: string, tally: string): Counts {
+  if (!existsSync(tally)) return existsSync(report) ? JSON.parse(readFileSync(report, 'utf8')) : {};
+  const files: Tally[] = Object.values(JSON.parse(readFileSync(tally, 'utf8')));
   return { tests: files.reduce((sum, { passed, failed }) => sum + passed + failed, 0) };
 }

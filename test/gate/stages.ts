@@ -1,5 +1,6 @@
 /** The stages of the release gate. A stage consists of steps, and an interruption loses only the step that runs. */
 import { filesOf, SUITES, type Suite } from '../tiers/suites.ts';
+import type { Counts } from './counts.ts';
 
 export interface Stage {
   readonly name: string;
@@ -9,20 +10,18 @@ export interface Stage {
 }
 
 export interface Step {
-  /** Arguments of `node`, which may include {@link SEED} and {@link REPORT}. */
+  /** Arguments of `node`, which may include {@link SEED}. */
   readonly args: readonly string[];
   /** Prefixes of the paths of its tests. The files that these name count too, and so does the product. */
   readonly tests: readonly string[];
   /** Whether it also depends on the product's types, which compiled code lacks. */
   readonly checksTypes?: boolean;
-  /** What it covers, if it writes neither a report nor a tally. */
-  readonly counts?: Readonly<Record<string, number>>;
+  /** What it covers, unless it counts that itself. */
+  readonly counts?: Counts;
 }
 
 /** Stands for a number that is derived from the step's inputs: new for new code, and the same for the same code. */
 export const SEED = '{seed}';
-/** Stands for a file in the format of bench/report/long-runs.ts. */
-export const REPORT = '{report}';
 
 const ONE_CLIENT_SEEDS = 200;
 const MUTATIONS = 20;
@@ -31,8 +30,8 @@ function program(source: string, options: string): Step {
   return { args: [`dist/${source.replace(/ts$/, 'js')}`, ...options.split(' '), '--seed', SEED], tests: [source] };
 }
 
-const simulate = (options: string) => program('test/simulator/main.ts', `${options} --repeat 25 --report ${REPORT}`);
-const faults = (options: string) => program('test/cluster/faults/fault-run.ts', `${options} --report ${REPORT}`);
+const simulate = (options: string) => program('test/simulator/main.ts', `${options} --repeat 25`);
+const faults = (options: string) => program('test/cluster/faults/fault-run.ts', options);
 
 function stageOf(suite: Suite): Stage {
   const { name, isSerial, needs = [], reads = [], checksTypes = false } = suite;

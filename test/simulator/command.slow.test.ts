@@ -1,8 +1,7 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
-import { readLongRuns } from '../../bench/report/long-runs.ts';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Program } from '../support/child-process.ts';
 import { parseOptions, type SimulateOptions } from './options.ts';
 import { drawPlan } from './planning/draw-plan.ts';
@@ -44,7 +43,6 @@ describe('the options of simulate', () => {
     [['--repeat', 'all']],
     [['--trace', '--runs', '2']],
     [['--plan', 'a.json', '--seed', '1']],
-    [['--report', 'a.jsonl', '--trace']],
     [['--plan', 'a.json', '--dense']],
     [['--dense', '--bad-node']],
     [['--with', 'keys,nothing']],
@@ -75,17 +73,18 @@ describe('the command', () => {
     expect(plan.lines.at(-1)).toBe(seed.lines.at(-1));
   });
 
-  it.each([
-    ['npm run simulate', []],
-    ['npm run simulate -- --dense', ['--dense']],
-  ])('appends what came of its seeds to a file, as %s', async (command, args) => {
-    const folder = mkdtempSync(join(tmpdir(), 'quorate-report-'));
-    onTestFinished(() => rmSync(folder, { recursive: true }));
-    const file = join(folder, 'runs.jsonl');
-    expect((await simulate(...args, '--seed', '18', '--runs', '1', '--report', file)).code).toBe(0);
-    const [run] = readLongRuns(file);
-    expect(run).toMatchObject({ command, seeds: 1, failures: [] });
-    expect(Math.min(run?.operations ?? 0, run?.faults ?? 0)).toBeGreaterThan(0);
+  it('tells the gate what its seeds have covered', async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'quorate-counts-'));
+    const file = join(folder, 'counts.json');
+    vi.stubEnv('GATE_COUNTS_FILE', file);
+    onTestFinished(() => {
+      vi.unstubAllEnvs();
+      rmSync(folder, { recursive: true });
+    });
+    expect((await simulate('--seed', '18', '--runs', '1')).code).toBe(0);
+    const { seeds, faults, operations } = JSON.parse(readFileSync(file, 'utf8'));
+    expect(seeds).toBe(1);
+    expect(Math.min(faults, operations)).toBeGreaterThan(0);
   });
 
   it('says when a plan cannot be read', async () => {

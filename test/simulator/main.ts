@@ -4,15 +4,15 @@
  */
 import { randomInt } from 'node:crypto';
 import { availableParallelism } from 'node:os';
-import { type Outcome, recorded } from '../../bench/report/long-runs.ts';
 import { messageOf } from '../../src/platform/contracts/errors.ts';
+import { reportCounts } from '../gate/counts.ts';
 import { investigate, violationLines } from './investigate.ts';
 import { parseOptions, type SimulateOptions, USAGE } from './options.ts';
 import type { Plan } from './planning/plan.ts';
 import { readPlan } from './planning/plan-file.ts';
 import { planOf } from './planning/plan-kinds.ts';
 import { Pool } from './pool.ts';
-import { commandOf, failuresOfTotals, failureText, Progress, progressText, summary } from './report.ts';
+import { failuresOfTotals, failureText, Progress, progressText, summary } from './report.ts';
 import { runPlan } from './run-seed.ts';
 import { Totals } from './totals.ts';
 import { Trace } from './trace.ts';
@@ -32,8 +32,7 @@ async function simulate(options: SimulateOptions): Promise<boolean> {
   if (options.plan !== undefined) return runOne(planIn(options.plan), options.trace);
   say(`seed ${seed}`);
   if (options.trace) return runOne(planOf({ ...options, seed }), true);
-  const { failures } = await recorded(options.report, commandOf(options), () => runMany(seed, options));
-  return failures.length === 0;
+  return runMany(seed, options);
 }
 
 /** In this process, and with the whole story where it is wanted. */
@@ -49,7 +48,7 @@ async function runOne(plan: Plan, isTraced: boolean): Promise<boolean> {
   return violations.length === 0;
 }
 
-async function runMany(first: number, options: SimulateOptions): Promise<Outcome> {
+async function runMany(first: number, options: SimulateOptions): Promise<boolean> {
   const { kind, features } = options;
   const pool = new Pool(Math.min(options.jobs, options.runs ?? options.jobs));
   const totals = new Totals(kind, features);
@@ -77,10 +76,8 @@ async function runMany(first: number, options: SimulateOptions): Promise<Outcome
     pool.close();
   }
   say(summary(totals, tookMs, pool.size));
-  return {
-    ...{ seeds: totals.runs, operations: totals.allOperations, faults: totals.allFaults },
-    failures: [...totals.failed.map(failureText), ...failuresOfTotals(totals)],
-  };
+  reportCounts({ seeds: totals.runs, faults: totals.allFaults, operations: totals.allOperations });
+  return totals.failed.length + failuresOfTotals(totals).length === 0;
 }
 
 /** The time that was given, or the first signal. The second interrupt ends the process. */

@@ -23,8 +23,6 @@ export interface SimulateOptions {
   readonly plan: string | undefined;
   /** Processes that run seeds. */
   readonly jobs: number;
-  /** A file that gets a line with what came of all seeds. */
-  readonly report: string | undefined;
 }
 
 export const USAGE = `usage: npm run simulate -- [options]
@@ -43,7 +41,6 @@ export const USAGE = `usage: npm run simulate -- [options]
   --no-shrink   do not search for a smaller schedule of a seed that fails
   --trace       print what happened in one run (--runs 1, which is then the default, or --plan)
   --plan FILE   run the plan in FILE (JSON, as printed for a failing seed, or compressed: .gz)
-  --report FILE append to FILE what came of the seeds, for docs/inside/evidence.md
 `;
 
 const SEED_MAX = 2 ** 32 - 1;
@@ -54,12 +51,12 @@ const REPEAT_DEFAULT = 100;
 export function parseOptions(args: readonly string[], cores: number, isCi: boolean): SimulateOptions | string {
   try {
     const { values } = parseArgs({ args: [...args], options: OPTIONS, allowPositionals: false });
-    const { trace = false, plan, report } = values;
+    const { trace = false, plan } = values;
     const [kind = 'ordinary', other] = KINDS.filter((name) => values[name]);
     if (other !== undefined) return `--${kind} and --${other} exclude each other: a seed draws one kind of plan`;
     const number = (name: keyof typeof NUMBERS): number | undefined => numberOf(name, values[name]);
     const options: SimulateOptions = {
-      ...{ trace, kind, plan, report, seed: number('seed'), minutes: number('minutes') },
+      ...{ trace, kind, plan, seed: number('seed'), minutes: number('minutes') },
       features: [...(values.with?.split(',') ?? []), ...(values.collections ? ['collections'] : [])].map(featureOf),
       shrinks: !values['no-shrink'],
       runs: number('runs') ?? defaultRuns(trace, values.minutes !== undefined),
@@ -82,7 +79,7 @@ const NUMBERS = {
   jobs: { least: 1, most: 256, isWhole: true },
 } as const;
 const OPTIONS = {
-  ...{ seed: text, runs: text, minutes: text, repeat: text, jobs: text, plan: text, report: text, with: text },
+  ...{ seed: text, runs: text, minutes: text, repeat: text, jobs: text, plan: text, with: text },
   'no-shrink': { type: 'boolean' },
   trace: { type: 'boolean' },
   dense: { type: 'boolean' },
@@ -112,13 +109,11 @@ function defaultRuns(trace: boolean, isTimed: boolean): number | undefined {
   return isTimed ? undefined : RUNS_DEFAULT;
 }
 
-function conflict({ trace, kind, plan, runs, seed, report, features }: SimulateOptions): string | undefined {
+function conflict({ trace, kind, plan, runs, seed, features }: SimulateOptions): string | undefined {
   if (features.length > 0 && (plan !== undefined || kind !== 'ordinary'))
     return '--with is about ordinary seeds: it goes without --plan, and without other kinds such as --dense';
   if (plan !== undefined && seed !== undefined) return '--plan and --seed exclude each other: a plan has its seed';
   if (plan !== undefined && kind !== 'ordinary') return `--plan and --${kind} exclude each other: a plan is not drawn`;
   if (trace && plan === undefined && runs !== 1) return '--trace prints one run: it goes with --runs 1';
-  if (report !== undefined && (trace || plan !== undefined))
-    return '--report is about seeds: it goes without --trace and --plan';
   return undefined;
 }

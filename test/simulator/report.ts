@@ -6,7 +6,7 @@ import { isJudgement, missingStates, type Totals } from './totals.ts';
 const FAILURES_MAX = 10;
 
 /** The command that draws such plans. */
-export function commandOf({ kind = 'ordinary', features = [] }: Omit<Draw, 'seed'>, ...more: string[]): string {
+function commandOf({ kind = 'ordinary', features = [] }: Omit<Draw, 'seed'>, ...more: string[]): string {
   const options = [
     kind === 'ordinary' ? [] : `--${kind}`,
     features.length === 0 ? [] : `--with ${features}`,

@@ -1,26 +1,18 @@
 /** `npm run bench -- churn` for a moment. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { ChurnedBucket } from '../../../bench/churn/churned-bucket.ts';
-import { readLongRuns } from '../../../bench/report/long-runs.ts';
 import { LocalCluster } from '../../../src/testing/local-cluster.ts';
 import { BenchProgram } from './bench-program.ts';
 
 it('the benchmark of churn reads all figures, and says that they are too few', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'quorate-churn-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  const report = join(folder, 'runs.jsonl');
-  const few = ['--minutes', '0.01', '--keys', '20', '--connections', '2', '--rate', '50', '--report', report];
+  const few = ['--minutes', '0.01', '--keys', '20', '--connections', '2', '--rate', '50'];
   const { code, stdout, stderr } = await new BenchProgram('bench/run.js', ['churn', ...few]).finish();
   expect({ code, stderr }).toEqual({ code: 1, stderr: '' });
   expect(stdout.toString()).toMatch(/^\d+ s( +[\d.,]+){10}$/m);
   expect(stdout.toString()).toMatch(/^churn-redis +0 +\d+$/m);
   for (const name of ['memory MB', 'disk MB', 'objects', 'redis listing ms', 'server µs/op'])
     expect(stdout.toString()).toMatch(new RegExp(`^${name} +cannot be judged `, 'm'));
-  const tooFew = [expect.stringMatching(/^\d readings are too few: churn for longer$/)];
-  expect(readLongRuns(report)).toMatchObject([{ command: 'npm run bench -- churn --rate 50', failures: tooFew }]);
+  expect(stdout.toString()).toMatch(/^\d readings are too few: churn for longer$/m);
 });
 
 it('says what has failed, and why', async () => {

@@ -1,4 +1,3 @@
-import type { Outcome } from '../../../bench/report/long-runs.ts';
 import type { Violation } from './check-ledger.ts';
 
 export interface FaultReport {
@@ -67,9 +66,10 @@ const KINDS = ['lost', 'back', 'kept', 'invented', 'stale', 'disagreement', 'not
 export const sum = (counts: Readonly<Record<string, number>>, part: string): number =>
   Object.entries(counts).reduce((total, [what, count]) => (what.includes(part) ? total + count : total), 0);
 
-export function outcomeOf({ operations, faults, violations, surprises }: FaultReport): Outcome {
-  const failures = [...violations.map(({ kind, key, text }) => `${kind} ${key}: ${text}`), ...new Set(surprises)];
-  return { operations: sum(operations, ''), faults: sum(faults, ''), failures };
+/** Returns the totals of a run. A failure is a violation or a surprise. */
+export function totalsOf({ operations, faults, violations, surprises }: FaultReport) {
+  const failures = violations.length + new Set(surprises).size;
+  return { faults: sum(faults, ''), operations: sum(operations, ''), failures };
 }
 
 /** `total lost 0, back 0, ...`: what a run came to, in one line. */

@@ -9,14 +9,14 @@
  */
 import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual, parseArgs } from 'node:util';
-import { recorded } from '../../../bench/report/long-runs.ts';
 import { newSecret } from '../../../src/platform/system/cluster-secret.ts';
+import { reportCounts } from '../../gate/counts.ts';
 import { Dice } from '../../simulator/world/chance.ts';
 import { eventually } from '../../support/eventually.ts';
 import { releasedProgram } from '../../support/releases.ts';
 import { jsonOf, send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
-import { type FaultReport, Findings, outcomeOf, summary } from './fault-report.ts';
+import { type FaultReport, Findings, summary, totalsOf } from './fault-report.ts';
 import { FaultRounds, type Faults, keepLogs } from './fault-rounds.ts';
 import { LinearizableWorkload } from './linearizable-workload.ts';
 import { longOutageCommand } from './long-outage.ts';
@@ -102,29 +102,24 @@ async function main(): Promise<void> {
     options: {
       ...{ minutes: { type: 'string' }, seed: { type: 'string' }, nodes: { type: 'string' } },
       ...{ encrypted: { type: 'boolean' }, linearizable: { type: 'boolean' }, keep: { type: 'boolean' } },
-      ...{ upgrade: { type: 'boolean' }, report: { type: 'string' } },
+      upgrade: { type: 'boolean' },
     },
   });
   const { minutes = '5', seed = String(Math.floor(Math.random() * 1e6)), nodes = String(NODES) } = values;
   const { encrypted = false, linearizable = false, keep = false, upgrade = false } = values;
   const released = upgrade ? await releasedProgram() : undefined;
   const say = (text: string): void => void process.stdout.write(`${text}\n`);
-  const flags = Object.entries({ upgrade, linearizable, encrypted }).flatMap(([name, isOn]) =>
-    isOn ? [`--${name}`] : [],
-  );
-  const command = ['npm run faults', ...(flags.length > 0 ? ['--', ...flags] : [])].join(' ');
-  const { failures } = await recorded(values.report, command, async () => {
-    const report = await runFaults({
-      ...{ seed: Number(seed), faultsMs: Number(minutes) * 60_000, say, released },
-      ...{ isEncrypted: encrypted, isLinearizable: linearizable, nodes: Number(nodes), keep },
-    });
-    for (const surprise of new Set(report.surprises)) say(`surprise: ${surprise}`);
-    const { violations, surprises, ...figures } = report;
-    say(JSON.stringify(figures, null, 2));
-    say(summary(report));
-    return outcomeOf(report);
+  const report = await runFaults({
+    ...{ seed: Number(seed), faultsMs: Number(minutes) * 60_000, say, released },
+    ...{ isEncrypted: encrypted, isLinearizable: linearizable, nodes: Number(nodes), keep },
   });
-  process.exitCode = failures.length === 0 ? 0 : 1;
+  for (const surprise of new Set(report.surprises)) say(`surprise: ${surprise}`);
+  const { violations, surprises, ...figures } = report;
+  say(JSON.stringify(figures, null, 2));
+  say(summary(report));
+  const { failures, ...counts } = totalsOf(report);
+  reportCounts(counts);
+  process.exitCode = failures === 0 ? 0 : 1;
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

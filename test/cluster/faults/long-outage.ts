@@ -6,7 +6,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { metric, metricsOf } from '../../../bench/cluster/metrics.ts';
 import { readings } from '../../../bench/cluster/process-meter.ts';
-import { type Outcome, recorded } from '../../../bench/report/long-runs.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 import { keepLogs } from './fault-rounds.ts';
 import { MixedLoad } from './mixed-load.ts';
@@ -26,16 +25,16 @@ const say = (text: string): void => void process.stdout.write(`${text}\n`);
 /** Resolves with the exit code. */
 export async function longOutageCommand(args: string[]): Promise<number> {
   const text = { type: 'string' } as const;
-  const options = { 'long-outage': { type: 'boolean' }, minutes: text, rate: text, report: text } as const;
-  const { minutes = '30', rate = '200', report } = parseArgs({ args, options }).values;
+  const options = { 'long-outage': { type: 'boolean' }, minutes: text, rate: text } as const;
+  const { minutes = '30', rate = '200' } = parseArgs({ args, options }).values;
   if (!(Number(minutes) > 0 && Number(rate) > 0)) throw new Error('--minutes and --rate: expected numbers above 0');
-  const run = () => runLongOutage(Number(minutes) * 60_000, Number(rate));
-  const { failures } = await recorded(report, 'npm run faults -- --long-outage', run);
+  const failures = await runLongOutage(Number(minutes) * 60_000, Number(rate));
   for (const failure of failures) say(failure);
   return failures.length === 0 ? 0 : 1;
 }
 
-async function runLongOutage(outageMs: number, rate: number): Promise<Outcome> {
+/** Resolves with the failures. */
+async function runLongOutage(outageMs: number, rate: number): Promise<string[]> {
   const cluster = await RealCluster.create({ nodes: 5, n: 3 });
   let isKept = true;
   try {
@@ -62,7 +61,7 @@ async function runLongOutage(outageMs: number, rate: number): Promise<Outcome> {
     failures.push(...(await load.stop()));
     say(`${load.sent} requests, ${load.failed} failed`);
     isKept = failures.length > 0;
-    return { operations: load.sent, faults: 1, failures };
+    return failures;
   } finally {
     if (isKept) keepLogs(cluster, say);
     await cluster.remove(isKept);

@@ -2,10 +2,10 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { type Outcome, recorded } from '../../../bench/report/long-runs.ts';
 import { messageOf } from '../../../src/platform/contracts/errors.ts';
+import { reportCounts } from '../../gate/counts.ts';
 import { FILE_SYSTEMS, type FileSystem } from './disk-image.ts';
-import { outcomeOf, sum, summary } from './fault-report.ts';
+import { sum, summary, totalsOf } from './fault-report.ts';
 import { canCreateNamespaces, isInOwnNamespaces, rerunInOwnNamespaces } from './namespaces.ts';
 import { runControl, runPowerCuts } from './power-cut-run.ts';
 
@@ -25,9 +25,9 @@ export async function powerCutCommand(args: string[]): Promise<number> {
     return 2;
   }
   if (!isInOwnNamespaces()) return rerunInOwnNamespaces();
-  const command = `npm run faults -- --power-cuts --file-system ${options.fileSystem}`;
-  const { failures } = await recorded(options.report, command, () => runAll(options));
-  return failures.length === 0 ? 0 : 1;
+  const { failures, ...counts } = await runAll(options);
+  reportCounts(counts);
+  return failures === 0 ? 0 : 1;
 }
 
 /** Returns what this machine lacks, if anything. */
@@ -54,22 +54,21 @@ function parseOptions(args: string[]) {
       seed: { type: 'string', default: String(Math.floor(Math.random() * 1e6)) },
       nodes: { type: 'string' },
       keep: { type: 'boolean', default: false },
-      report: { type: 'string' },
     },
   });
-  const { 'file-system': name, minutes, seed, nodes, keep, report } = values;
+  const { 'file-system': name, minutes, seed, nodes, keep } = values;
   const fileSystem = FILE_SYSTEMS.find((known) => known === name);
   if (fileSystem === undefined) throw new Error(`--file-system: expected ${FILE_SYSTEMS.join(' or ')}, got "${name}"`);
   if (!/^\d+(\.\d+)?$/.test(minutes)) throw new Error(`--minutes: expected a number from 0, got "${minutes}"`);
   if (!/^\d{1,9}$/.test(seed)) throw new Error(`--seed: expected a whole number of up to 9 digits, got "${seed}"`);
   if (nodes !== undefined && !/^[13-9]$/.test(nodes)) throw new Error(`--nodes: expected 1, or 3 to 9, got "${nodes}"`);
   const clusterSizes = nodes === undefined ? [1, 3] : [Number(nodes)];
-  return { fileSystem, minutes: Number(minutes), seed: Number(seed), clusterSizes, keep, report };
+  return { fileSystem, minutes: Number(minutes), seed: Number(seed), clusterSizes, keep };
 }
 
-/** The control's operations and cuts do not count in the outcome. */
-async function runAll({ fileSystem, minutes, seed, clusterSizes, keep }: Options): Promise<Outcome> {
-  const total = { operations: 0, faults: 0, failures: await controlFailures(fileSystem, seed) };
+/** The control's operations and cuts do not count in the totals. */
+async function runAll({ fileSystem, minutes, seed, clusterSizes, keep }: Options) {
+  const total = { faults: 0, operations: 0, failures: (await controlLosesWrites(fileSystem, seed)) ? 0 : 1 };
   const faultsMs = (minutes * 60_000) / clusterSizes.length;
   for (const nodes of clusterSizes) {
     say(`\n${nodes === 1 ? 'one node' : `${nodes} nodes`} on ${fileSystem}, seed ${seed}`);
@@ -78,24 +77,20 @@ async function runAll({ fileSystem, minutes, seed, clusterSizes, keep }: Options
     for (const [kind, count] of Object.entries(report.faults)) say(`cuts of ${kind}: ${count}`);
     say(`deletes acknowledged: ${sum(report.operations, 'delete acknowledged')}`);
     say(summary(report));
-    const { operations, faults = 0, failures } = outcomeOf(report);
+    const { operations, faults, failures } = totalsOf(report);
     total.operations += operations;
     total.faults += faults;
-    total.failures.push(...failures);
+    total.failures += failures;
   }
-  say(`\n${total.faults} power cuts on ${fileSystem}: ${total.failures.length} failures`);
+  say(`\n${total.faults} power cuts on ${fileSystem}: ${total.failures} failures`);
   return total;
 }
 
-async function controlFailures(fileSystem: FileSystem, seed: number): Promise<string[]> {
+async function controlLosesWrites(fileSystem: FileSystem, seed: number): Promise<boolean> {
   say(`control on ${fileSystem}: a node that does not flush (durability: os) must lose writes`);
   const report = await runControl(fileSystem, seed);
   say(summary(report));
-  if (report.violations.some(({ kind }) => kind === 'lost')) {
-    say('the control lost writes, as it must');
-    return [];
-  }
-  const failure = 'the control lost no write, so these power cuts prove nothing';
-  say(failure);
-  return [failure];
+  const hasLost = report.violations.some(({ kind }) => kind === 'lost');
+  say(hasLost ? 'the control lost writes, as it must' : 'the control lost no write, so these power cuts prove nothing');
+  return hasLost;
 }
