@@ -173,13 +173,15 @@ async function bundleProgram() {
 /**
  * Keeps packages out of the bundle, and loads them with `require`. An import reads each file through the thread pool,
  * and parses CommonJS twice. An import of `node:http` also evaluates its getters, which load a WebSocket client.
+ * A dynamic import stays one, for packages that are only ES modules.
  */
 function requirePackages() {
   const namespace = 'required';
   const setup = ({ onResolve, onLoad }) => {
-    onResolve({ filter: /^node:http$|^(@[\w-]+\/)?[\w-]+(\/|$)/ }, ({ path, kind }) =>
-      kind === 'entry-point' ? undefined : { path, namespace },
-    );
+    onResolve({ filter: /^node:http$|^(@[\w-]+\/)?[\w-]+(\/|$)/ }, ({ path, kind }) => {
+      if (kind === 'entry-point') return undefined;
+      return kind === 'dynamic-import' ? { path, external: true } : { path, namespace };
+    });
     onLoad({ filter: /./, namespace }, ({ path }) => ({ contents: `module.exports = requirePackage('${path}');` }));
   };
   return { name: 'require-packages', setup };

@@ -7,7 +7,7 @@ import type { QuorateClient } from '../../client/quorate-client.ts';
 import type { ReadResult, WriteResult } from '../../client/values/results.ts';
 import { stringifyExact } from '../../core/text/exact-json.ts';
 import { EXIT, type ExitWith } from '../exit-codes.ts';
-import { load } from '../load/load-command.ts';
+import type { LoadOptions } from '../load/load-command.ts';
 import { count, encoding, levelFrom, metaEntry, timeoutMs, trueOrFalse, ttl } from '../option-values.ts';
 import { clientOf, remote, show, type UrlOptions } from '../remote-command.ts';
 import { print, say, table } from '../terminal.ts';
@@ -123,7 +123,11 @@ export function addDataCommands(program: Command, exitWith: ExitWith): void {
     .option('--if-absent', 'store only the keys that have no value, and leave all others alone')
     .option('--r <level>', 'replace only the versions found on this many replicas; default: a majority', levelFrom(1))
     .option('--w <level>', 'replicas that must acknowledge each write', levelFrom(1))
-    .action(exitWith(load));
+    .action(
+      exitWith(async (bucket: string, file: string | undefined, options: LoadOptions) =>
+        (await import('../load/load-command.ts')).load(bucket, file, options),
+      ),
+    );
 }
 
 interface DeleteOptions extends PutOptions, KeyOptions, Pick<ReadOptions, 'r'> {

@@ -1,10 +1,14 @@
 import { pipeline } from 'node:stream';
 import { createGunzip } from 'node:zlib';
-import { rejectArchive, revealsArchive } from './archives.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
+import { EXIT } from '../exit-codes.ts';
 
 const GZIP_MAGIC = Buffer.of(0x1f, 0x8b);
 /** Bounds the memory that a highly compressed file takes. */
 const CHUNK_BYTES = 1024 * 1024;
+const TAR_HEADER_BYTES = 512;
+/** Media types. Others are not refused, since a table that begins with `BMI` has the signature of a bitmap. */
+const PACKED = /zip|tar$|archive|compress|xz|zstd|lz4|document|excel/;
 
 type Chunks = AsyncGenerator<Buffer, void>;
 
@@ -17,12 +21,23 @@ export async function* decompressed(file: Chunks): Chunks {
   const chunks = prepended(magic, file);
   const content = GZIP_MAGIC.equals(magic.subarray(0, GZIP_MAGIC.length)) ? gunzipped(chunks) : chunks;
   try {
-    const beginning = await beginningOf(content, revealsArchive);
-    rejectArchive(beginning);
+    // A line is enough, because a pipe may be slow to bring the next one.
+    const beginning = await beginningOf(content, (bytes) => bytes.length >= TAR_HEADER_BYTES || bytes.includes('\n'));
+    await rejectArchive(beginning);
     yield* prepended(beginning, content);
   } finally {
     await content.return();
   }
+}
+
+/** Its header would otherwise be stored as a part of a table. */
+async function rejectArchive(beginning: Buffer): Promise<void> {
+  // An ES module, which Node.js before 20.19 cannot require: see `requirePackages` in the build.
+  const { fileTypeFromBuffer } = await import('file-type');
+  const type = await fileTypeFromBuffer(beginning.subarray(0, TAR_HEADER_BYTES));
+  if (type === undefined || !PACKED.test(type.mime)) return;
+  const advice = 'extract the data as CSV or JSON, and load that';
+  throw new FatalError(`expected a dump, a table or JSON, but found a .${type.ext} file: ${advice}`, EXIT.usage);
 }
 
 async function beginningOf(file: Chunks, isEnough: (beginning: Buffer) => boolean): Promise<Buffer> {

@@ -46,11 +46,12 @@ export interface DumpedExpiry {
   readonly ttl: string | undefined;
   /** `never`, or a time in ISO 8601. Replaces `ttl`. */
   readonly expires: string | undefined;
-  /** Set if the line names no zone for `expires`. */
-  readonly isLocalTime?: true;
 }
 
-export class NoKeyError extends Error {
+/** An object does not have the expected fields, so the whole file may have another format. */
+export class FieldError extends Error {}
+
+export class NoKeyError extends FieldError {
   constructor(fields: readonly string[]) {
     const found = fields.map((name) => `"${name}"`).join(', ') || 'none';
     super(
@@ -184,8 +185,7 @@ function expiryOf(fields: Fields): DumpedExpiry {
   if (neverExpires) return { ttl: undefined, expires: 'never' };
   if (time === undefined) return { ttl, expires: undefined };
   try {
-    const { ms, isLocal } = readTime(time);
-    return { ttl: undefined, expires: new Date(ms).toISOString(), ...(isLocal && { isLocalTime: true }) };
+    return { ttl: undefined, expires: new Date(readTime(time)).toISOString() };
   } catch (cause) {
     throw new Error(`expires: ${messageOf(cause)}`, { cause });
   }
@@ -225,7 +225,8 @@ function textOf(fields: Fields, name: string, path = name): string | undefined {
 
 /** A misspelled field must not be silently dropped. */
 function rejectUnknown(fields: Fields, known: readonly string[]): void {
-  for (const name in fields) if (!known.includes(name)) throw new Error(`there is no field ${JSON.stringify(name)}`);
+  for (const name in fields)
+    if (!known.includes(name)) throw new FieldError(`there is no field ${JSON.stringify(name)}`);
 }
 
 /**
@@ -251,12 +252,12 @@ function keyOf(fields: Fields, name: string): string {
   const key = fields[name];
   if (key === undefined) {
     const found = Object.keys(fields).map((one) => `"${one}"`);
-    throw new Error(`there is no field "${name}": the object has ${found.join(', ') || 'none'}`);
+    throw new FieldError(`there is no field "${name}": the object has ${found.join(', ') || 'none'}`);
   }
   if (typeof key === 'string' && key !== '') return key;
   const integer = typeof key === 'number' || key instanceof ExactNumber ? integerOf(key) : undefined;
   if (integer !== undefined) return integer;
-  throw new Error(`field "${name}": expected text or a whole number, and found ${stringifyExact(key)}`);
+  throw new FieldError(`field "${name}": expected text or a whole number, and found ${stringifyExact(key)}`);
 }
 
 /** The digits of a whole number. A safe integer may also be written as `7.0` or `1e3`. */

@@ -49,21 +49,23 @@ describe('an archive', () => {
   const beginningWith = (hex: string) => Buffer.concat([Buffer.from(hex, 'hex'), Buffer.from(',id\nx,a\n')]);
 
   it.each([
-    ['a tar archive', tar('ustar')],
-    ['a tar archive', tar('v7')],
-    ['a tar archive', gzipSync(tar('pax'))],
-    ['a zip archive', beginningWith('504b0304')],
-    ['a 7z archive', beginningWith('377abcaf271c')],
-    ['xz data', beginningWith('fd377a585a00')],
-    ['bzip2 data', beginningWith('425a6839314159265359')],
-    ['zstd data', beginningWith('28b52ffd')],
-    ['gzip data within gzip data', gzipSync(gzipSync('id\na\n'))],
+    ['tar', tar('ustar')],
+    ['tar', tar('v7')],
+    ['tar', gzipSync(tar('pax'))],
+    ['zip', beginningWith('504b0304')],
+    ['7z', beginningWith('377abcaf271c')],
+    ['xz', beginningWith('fd377a585a00')],
+    ['bz2', beginningWith('425a6839314159265359')],
+    ['lz4', beginningWith('04224d18')],
+    ['rar', beginningWith('526172211a0700')],
+    ['zst', beginningWith('28b52ffd')],
+    ['gz', gzipSync(gzipSync('id\na\n'))],
   ])('is refused as %s (%#)', async (name, file) => {
-    const stderr = expect.stringContaining(`but found ${name}`);
+    const stderr = expect.stringContaining(`but found a .${name} file`);
     expect(await load(file, 'id')).toEqual({ code: 2, stderr, stored: {} });
   });
 
-  it.each([`${'id,name\na,'.padEnd(256, 'x')}mustard${'x'.repeat(300)}\n`, 'PK,id\n1,a\n', 'BZh9,id\n1,a\n'])(
+  it.each([`${'id,name\na,'.padEnd(256, 'x')}mustard${'x'.repeat(300)}\n`, 'PK,id\n1,a\n', 'BMI,id\n1,a\n'])(
     'is not seen in a table that resembles one (%#)',
     async (file) => {
       expect(await load(file, 'id')).toEqual({ code: 0, stderr: '', stored: { a: expect.any(String) } });
@@ -73,12 +75,13 @@ describe('an archive', () => {
 
 describe('a comment', () => {
   it.each([
-    ['# exported today\n{"id":1}\n', 1, 2],
-    ['\r\n// name, id\r\n// more\r\n\r\n{"id":1}', 2, 5],
-    ['/* two\nlines */\n[\n{"id":1}]', 1, 3],
-    [`# long\n{"id":"${'x'.repeat(9000)}"}\n`, 1, 2],
-  ])('above JSON is named by its line (%#)', async (file, comment, json) => {
-    const stderr = `quorate: line ${comment}: expected JSON, but found a comment: delete everything above line ${json}\n`;
+    '# exported today\n{"id":1}\n',
+    '\r\n// name, id\r\n// more\r\n\r\n{"id":1}',
+    '// name, id\n{"name":"Ann","id":1}\n',
+    '/* two\nlines */\n[\n{"id":1}]',
+    `# long\n{"id":"${'x'.repeat(9000)}"}\n`,
+  ])('above JSON is refused (%#)', async (file) => {
+    const stderr = expect.stringContaining('expected JSON, but found a comment');
     for (const key of ['id', undefined]) expect(await load(file, key)).toEqual({ code: 2, stderr, stored: {} });
   });
 
@@ -110,18 +113,11 @@ describe('the export of another store', () => {
     ['DynamoDB', { Item: item }, 'id', 1],
     ['DynamoDB', { Items: [item], Count: 1 }, undefined, 2],
     ['DynamoDB', [item], 'id', 1],
-  ])('is recognised: %s (%#)', async (store, document, key, code) => {
+  ])('gets advice: %s (%#)', async (_store, document, key, code) => {
     const result = await load(JSON.stringify(document, undefined, 2), key);
     expect(result.code).toBe(code);
-    expect(result.stderr).toContain(`docs/import.md#from-${store.toLowerCase()}`);
+    expect(result.stderr).toContain('docs/import.md#from-another-store');
     if (code === 0) expect([Object.keys(result.stored).length, result.stderr.match(/\n/g)?.length]).toEqual([2, 1]);
-  });
-
-  it.each([
-    { key: 'a', flags: 1, value: 'not base64' },
-    { key: 'a', size: { S: 'small' }, Items: [] },
-  ])('is not seen in %j', async (document) => {
-    expect(await load(JSON.stringify(document), 'key')).toMatchObject({ code: 0, stderr: '' });
   });
 
   it.each([
@@ -154,7 +150,7 @@ describe('the export of another store', () => {
 });
 
 it('names the array of an object whose rows are on lines of their own, and stores none of them', async () => {
-  const stderr = 'quorate: item 1: there is no field "id": the object has "total", "rows"\n';
+  const stderr = expect.stringMatching(/^quorate: item 1: there is no field "id": the object has "total", "rows".*\n$/);
   expect(await load('{"total":2,"rows":[\n{"id":1},\n{"id":2}\n]}\n', 'id')).toEqual({ code: 1, stderr, stored: {} });
 });
 
@@ -175,11 +171,6 @@ describe('an expiry time', () => {
     await load(lineOf('a', 'never'));
     const stderr = expect.stringContaining('line 1: expires: "0001-01-01T00:00:00Z" stands for a time that was never');
     expect(await load(lineOf('a', '0001-01-01T00:00:00Z'))).toEqual({ code: 1, stderr, stored: { a: 'never' } });
-  });
-
-  it('without a zone gets one warning', async () => {
-    const { code, stderr } = await load(lineOf('a', '2131-05-01 12:00') + lineOf('b', '2131-05-01 12:00'));
-    expect([code, stderr]).toEqual([0, expect.stringMatching(/^.*line 1: expires has no time zone.*\n$/)]);
   });
 
   it.each(['2131-02-30T12:00:00Z', 'Fri, 30 Feb 2131 12:00:00 GMT', '+012131-02-30T12:00:00.000Z', '01/02/2131'])(

@@ -5,23 +5,23 @@ import type { KeyToWrite } from '../data/key-writer.ts';
 import { EXIT } from '../exit-codes.ts';
 import { say } from '../terminal.ts';
 import { CsvReader } from './csv-reader.ts';
-import { type DumpedKey, NoKeyError, readDumpLine, readObject } from './dump-line.ts';
+import { type DumpedKey, FieldError, NoKeyError, readDumpLine, readObject } from './dump-line.ts';
 import type { TextReader } from './file-decoder.ts';
 import { unescapeFormula } from './formula-escape.ts';
 import { JsonReader } from './json-reader.ts';
-import { rejectCommentedJson } from './leading-comment.ts';
-import { exportAdvice } from './store-exports.ts';
 import { TableRows } from './table-rows.ts';
 
 /** More than any server accepts. */
 const LINE_BYTES_MAX = 256 * 1024 * 1024;
+/** Read as a table, JSON would be split at its commas. A header may begin with `#` too, and a cell may hold JSON. */
+const COMMENTED_JSON =
+  /^(?:\s*(?:(?:#|\/\/|--).*[\r\n]|\/\*(?:(?!\*\/)[\s\S])*\*\/))+\s*(?:\[? *\{ *"[^"]*" *:(?!.*\}[;\t])|[[{][{ ]*(?:[\r\n]|$))/;
+const CONVERT =
+  "Convert an export of etcd, Consul or DynamoDB first: see the package's docs/import.md#from-another-store";
 
 /** Turns the text of a dump, a table or a list of JSON objects into keys to write. */
 export class KeyReader {
   private count = 0;
-  /** Set if the first JSON document is from the export of another store. */
-  private advice: string | undefined;
-  private hasWarnedOfZone = false;
 
   /** `key`: the column or field that contains the keys. `seen` counts them, to find duplicates. */
   constructor(
@@ -33,19 +33,19 @@ export class KeyReader {
 
   /** The reader throws a {@link FatalError} (2) if it cannot determine where the keys are. */
   begin(beginning: string): TextReader {
-    rejectCommentedJson(beginning);
+    if (COMMENTED_JSON.test(beginning))
+      throw new FatalError('expected JSON, but found a comment: delete everything above the first bracket', EXIT.usage);
     return /^\s*(?:[[{]|$)/.test(beginning) ? this.json(beginning) : this.table();
   }
 
   private json(beginning: string): TextReader {
     const { key } = this;
     const read = key === undefined ? readDumpLine : (line: Buffer) => readObject(line, key);
-    let isFirst = true;
+    let mayBePairs = key === 'key';
     const splitter = new LineSplitter(LINE_BYTES_MAX, (line) => {
-      if (isFirst) {
-        const text = line?.toString() ?? '';
-        isFirst = text.trim() === '';
-        this.advice = exportAdvice(text);
+      if (mayBePairs && line?.includes('"value":')) {
+        mayBePairs = false;
+        say(`warning: with --key, each object is stored whole, not only its "value". ${CONVERT}`);
       }
       this.add(json.name, line?.length ?? 0, () => {
         if (line === undefined) throw new Error('the line is too long');
@@ -74,13 +74,6 @@ export class KeyReader {
     };
   }
 
-  private warnOfLocalTime(name: string, { versions, merged, piece }: DumpedKey): void {
-    if (this.hasWarnedOfZone || ![...versions, merged, piece].some((one) => one?.isLocalTime)) return;
-    this.hasWarnedOfZone = true;
-    const { timeZone } = new Intl.DateTimeFormat().resolvedOptions();
-    say(`warning: ${name}: expires has no time zone. Such times are read in ${timeZone}: set TZ for another zone`);
-  }
-
   private add(name: string, bytes: number, read: () => DumpedKey | undefined): void {
     try {
       const found = read();
@@ -88,14 +81,12 @@ export class KeyReader {
       // In a dump, the last line of a key wins. In other files, a duplicate key more likely means the wrong column.
       if (this.key !== undefined && !this.seen.add(found.key))
         throw new Error(`duplicate key ${JSON.stringify(found.key)}: the first one is kept`);
-      if (this.count === 0 && this.advice !== undefined)
-        say(`warning: the objects are stored as they are. ${this.advice}`);
-      this.warnOfLocalTime(name, found);
       this.count++;
       this.take({ name, bytes, ...found });
     } catch (error) {
       if (error instanceof FatalError) throw error;
-      const message = this.advice === undefined ? messageOf(error) : `${messageOf(error)}. ${this.advice}`;
+      const message =
+        error instanceof FieldError && this.count === 0 ? `${error.message}. ${CONVERT}` : messageOf(error);
       // If the first one lacks the field, so do all others.
       if (error instanceof NoKeyError && this.count === 0) throw new FatalError(`${name}: ${message}`, EXIT.usage);
       this.failed(name, new Error(message, { cause: error }));

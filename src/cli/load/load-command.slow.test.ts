@@ -175,7 +175,7 @@ describe('quorate load', () => {
       const { code, stderr } = await run(['load', 'b'], input);
       expect([code, stderr]).toEqual([
         2,
-        expect.stringMatching(/ --key to name the (column|field) that contains the keys: .*"id", "name"\n$/),
+        expect.stringMatching(/ --key to name the (column|field) that contains the keys: .*"id", "name".*\n$/),
       ]);
     }
   });

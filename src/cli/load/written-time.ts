@@ -1,45 +1,35 @@
 /**
  * Times as other programs and people write them. `Date.parse` guesses: it takes `01/02/2027` for 2 January, `3600` for a
- * year, `May 5` for a day in 2001, 30 February for 2 March, and Manila's `+0800 PST` for the time of California.
+ * year, and Manila's `PST` for the time of California. So do luxon's `fromISO` and `fromRFC2822`, for the last two.
  */
+import { DateTime, IANAZone } from 'luxon';
 
-export interface WrittenTime {
-  readonly ms: number;
-  /** Whether it names no zone, and was read in that of this machine. */
-  readonly isLocal: boolean;
-}
+const OPTIONS = { locale: 'en-US', numberingSystem: 'latn', zone: 'utc' } as const;
+const parsersOf = (forms: readonly string[]) => forms.map((form) => DateTime.buildFormatParser(form, OPTIONS));
 
-type Day = readonly [year: number, monthIndex: number, day: number];
-type TimeOfDay = readonly [hour: number, minute: number, second: number, ms: number];
-
-const MONTH_NAMES = 'january february march april may june july august september october november december'.split(' ');
-const MONTHS = MONTH_NAMES.map((name) => name.slice(0, 3));
-const WEEKDAY = /^(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*/i;
-/** As in JavaScript's `GMT+0200 (Central European Summer Time)`, or Go's monotonic clock, `m=+0.25`. */
-const COMMENT = /\s*(?:\([^()]*\)|m=[+-][\d.]+)$/;
-/** The colon between year and hour in the logs of web servers: `01/May/2031:12:00:00`. */
-const LOG_COLON = /(?<=\/\d{4}):(?=\d\d:)/;
-/** As in `12:00 (UTC)`, where it is no comment. */
-const BRACKETED_UTC = /(?<=\d)\s*\((UTC|GMT)\)$/;
-/** ISO 8601 without separators or without minutes, such as `20310501T120000` or `2031-05-01T12`. */
-const SHORT_ISO = /^(\d{4})-?(\d\d)-?(\d\d)T(\d\d)(?:(\d\d)(\d\d)?)?(?=$|[Z +-]|(?<=\d{6})[.,])/i;
-/** JavaScript defines it as midnight in UTC. */
-const ISO_DAY = /^\d{4}-\d\d-\d\d$/;
-const TIME_OF_DAY = /(?:^|[T\s,])(\d\d?):([0-5]?\d)(?::([0-5]?\d)(?:[.,:](\d+))?)?(?!\d)(?:\s*([AP])M)?/i;
-
-/** Hours ahead of UTC. Without CST, which is also the time of China. */
-const ZONES = new Map(
-  Object.entries({ Z: 0, UT: 0, UTC: 0, GMT: 0, EDT: -4, EST: -5, CDT: -5, MDT: -6, MST: -7, PDT: -7, PST: -8 }),
+/** A space stands for any separator. */
+const DAYS = parsersOf(
+  ['yyyy M d', 'd M yyyy', 'M d yyyy', 'd MMM yyyy', 'd MMMM yyyy', 'MMM d yyyy', 'MMMM d yyyy'].flatMap((day) =>
+    ['', 'EEE ', 'EEEE '].map((weekday) => weekday + day),
+  ),
 );
-const KNOWN_NAME = `(?<![a-z])(?:${[...ZONES.keys()].join('|')})`;
-const NAMED_ZONE = new RegExp(String.raw`${KNOWN_NAME}(?![a-z\d])`, 'i');
-/** Elsewhere, the `-05` of a day would pass for an offset. */
-const BEFORE_OFFSET = String.raw`(?:(?<=\d:\d+(?:[.,]\d+)?(?:\s*[AP]M)?|\d:\d\d \d{4} )|${KNOWN_NAME})\s*`;
-const OFFSET = String.raw`(?:Z|([+-])([01]?\d|2[0-3])(?::?([0-5]\d))?)(?![a-z\d:])`;
-const NO_ZONE = String.raw`(?:${[...MONTH_NAMES, ...MONTHS].join('|')}|sept|[ap](?:\.\s?)?m)\b`;
-/** Such as `[Europe/Paris]`, `+08` or `CEST`. */
-const ANY_NAME = String.raw`\s*\[.*\]|(?<=\d)\s+[+-]\d{2,4}(?!\d)|(?:\s+(?!${NO_ZONE})[a-z][\w/.:+-]*)+`;
-const OFFSET_ZONE = new RegExp(`${BEFORE_OFFSET}${OFFSET}(?:${ANY_NAME})?`, 'i');
+/** Only before a time: alone, eight digits may be a duration. */
+const COMPACT_DAYS = parsersOf(['yyyyMMdd']);
+const TIMES = parsersOf(
+  ['H:mm', 'H:mm:ss', 'H:mm:ss.u', 'h:mm a', 'h:mm:ss a', 'HH', 'HHmm', 'HHmmss', 'HHmmss.u'].map(
+    (time) => `yyyy-MM-dd ${time}`,
+  ),
+);
+
+const TIME = String.raw`(?:0?\d|1[0-2]):[\d:]+ [AP]M|\d\d?:[\d:.,]+|(?<=T)[\d.,]+`;
+/** Day, time and zone. Unix and Git put the year after or before the zone. */
+const PARTS = new RegExp(String.raw`^(.+?)(?:(?:T|,? |,|(?<=\d{4}):)(${TIME})( \d{4})? ?(.*?)( \d{4})?)?$`, 'i');
+const UTC = /^(?:Z(?:\[.*\])?|UTC?|GMT)$/i;
+/** Any name of a zone may follow, but no `PM`. */
+const OFFSET = /^(?:UTC|GMT)? ?([+-])([01]?\d|2[0-3])(?::?([0-5]\d))?(?!.*\b[ap]\.? ?m\b)(?:(?: ?[[(]| [a-z+-]).*)?$/i;
+const ABBREVIATION = /^(?!UTC|GMT)[A-Z]{3,5}$/;
+const ISO_DAY = /^\d{4}-\d\d-\d\d$/;
+const ISO_TIME = /^\d\d:\d\d(?::\d\d(?:\.\d+)?)?$/;
 
 const LENGTH_MAX = 100;
 /**
@@ -50,80 +40,72 @@ const UNSET_BEFORE_MS = Date.UTC(1970, 0, 3);
 
 const EXAMPLE = 'such as 2030-05-01T12:00:00Z';
 const NO_DATE = `expected a date, ${EXAMPLE}. A duration goes into the field "ttl"`;
-const unset = (text: string): Error =>
-  new Error(`"${text}" stands for a time that was never set: omit the field, or write "never"`);
+const WRITE_OFFSET = 'write its offset from UTC, such as 2030-05-01T12:00:00+08:00';
 
-/** Errors: an Error that says why the text is not exactly one time. */
-export function readTime(text: string): WrittenTime {
-  if (text.length > LENGTH_MAX) throw new Error(NO_DATE);
-  const spaced = text.trim().replace(LOG_COLON, ' ').replace(BRACKETED_UTC, ' $1');
-  const bare = spaced.replace(WEEKDAY, '').replace(COMMENT, '').replace(SHORT_ISO, fullIso);
-  const { aheadMinutes, rest } = splitZone(bare);
-  const day = dayOf(rest.replace(TIME_OF_DAY, ' '), text);
-  const time = timeOfDayIn(rest);
-  const isLocal = aheadMinutes === undefined;
-  const ms = isLocal ? new Date(...day, ...time).getTime() : Date.UTC(...day, ...time) - aheadMinutes * 60_000;
+/** In ms since 1970. `TZ` applies if it has no zone. Errors: an Error that says why the text is not exactly one time. */
+export function readTime(text: string): number {
+  const parts = text.length > LENGTH_MAX ? null : PARTS.exec(text.trim().replace(/\s+/g, ' '));
+  const [, day = '', time, year = '', zone = '', lateYear = ''] = parts ?? [];
+  const clockMs = clockOf(day + year + lateYear, time, text);
+  const ms = clockMs - (zone === '' ? 0 : offsetMsOf(zone));
   if (Number.isNaN(new Date(ms).getTime())) throw new Error(NO_DATE);
-  if (ms < UNSET_BEFORE_MS) throw unset(text);
-  return { ms, isLocal };
+  if (ms < UNSET_BEFORE_MS)
+    throw new Error(`"${text}" stands for a time that was never set: omit the field, or write "never"`);
+  return zone !== '' || (time === undefined && ISO_DAY.test(day)) ? ms : inLocalZone(clockMs, text);
 }
 
-function fullIso(_: string, year: string, month: string, day: string, hour: string, minute = '00', second = '00') {
-  return `${year}-${month}-${day}T${hour}:${minute}:${second}`;
+/** The day and time as if they were in UTC, or NaN. */
+function clockOf(day: string, time: string | undefined, text: string): number {
+  const clock = time?.replace(',', '.') ?? '00:00';
+  // A dump's own form. `Date` reads it several times as fast as luxon, and also after the year 9999.
+  const iso = new Date(`${day}T${clock}Z`);
+  if (ISO_TIME.test(clock) && iso.toJSON()?.startsWith(`${day}T`)) return iso.getTime();
+  const date = dateOf(day, time === undefined ? DAYS : [...DAYS, ...COMPACT_DAYS], text);
+  const readings = TIMES.map((form) => DateTime.fromFormatParser(`${date} ${clock}`, form, OPTIONS));
+  return readings.find(({ isValid }) => isValid)?.toMillis() ?? Number.NaN;
 }
 
-/** An offset decides, whatever name follows it, since many zones share their name with another. */
-function splitZone(text: string): { readonly aheadMinutes: number | undefined; readonly rest: string } {
-  const offset = OFFSET_ZONE.exec(text);
-  if (offset !== null) {
-    const [, sign, hours = 0, minutes = 0] = offset;
-    const aheadMinutes = (sign === '-' ? -1 : 1) * (60 * Number(hours) + Number(minutes));
-    return { aheadMinutes, rest: without(offset) };
-  }
-  const named = NAMED_ZONE.exec(text);
-  if (named === null) return { aheadMinutes: ISO_DAY.test(text) ? 0 : undefined, rest: text };
-  return { aheadMinutes: 60 * (ZONES.get(named[0].toUpperCase()) ?? 0), rest: without(named) };
+/** In ISO 8601. */
+function dateOf(day: string, forms: typeof DAYS, text: string): string {
+  const spaced = day.replace(/[ ,./-]+/g, ' ');
+  const readings = forms.map((form) => DateTime.fromFormatParser(spaced, form, OPTIONS));
+  const [date, other] = new Set(readings.flatMap((reading) => reading.toISODate() ?? []));
+  if (other !== undefined)
+    throw new Error(`the day or the month may come first in "${text}": begin with the year, ${EXAMPLE}`);
+  if (date !== undefined) return date;
+  const hasForm = readings.some(({ invalidReason }) => invalidReason !== 'unparsable');
+  throw new Error(hasForm ? `expected a date, but the calendar has no day "${text}"` : NO_DATE);
 }
 
-const without = ({ 0: found, index, input }: RegExpExecArray): string =>
-  `${input.slice(0, index)} ${input.slice(index + found.length)}`;
-
-/** Midnight if the text has none. */
-function timeOfDayIn(text: string): TimeOfDay {
-  const [, hours = 0, minutes = 0, seconds = 0, fraction = '', half] = TIME_OF_DAY.exec(text) ?? [];
-  const [hour, minute, second] = [Number(hours), Number(minutes), Number(seconds)];
-  const ms = Number(fraction.slice(0, 3).padEnd(3, '0'));
-  const endOfDay = minute + second + ms === 0 ? 24 : 23;
-  if (hour > (half === undefined ? endOfDay : 12)) throw new Error(NO_DATE);
-  if (half === undefined) return [hour, minute, second, ms];
-  return [(hour % 12) + (half.toUpperCase() === 'P' ? 12 : 0), minute, second, ms];
+function offsetMsOf(zone: string): number {
+  if (UTC.test(zone)) return 0;
+  if (ABBREVIATION.test(zone)) throw new Error(`a name such as "${zone}" can mean several zones: ${WRITE_OFFSET}`);
+  const [, sign, hours, minutes = 0] = OFFSET.exec(zone) ?? [];
+  if (sign === undefined) throw new Error(NO_DATE);
+  return (sign === '-' ? -1 : 1) * (60 * Number(hours) + Number(minutes)) * 60_000;
 }
 
-/** `date`: the part of `text` without the time of day and the zone. */
-function dayOf(date: string, text: string): Day {
-  const parts = date.match(/\d+|[a-z]+/gi) ?? [];
-  const digits = parts.find((part) => /^\d{4,6}$/.test(part));
-  const [first, second, ...more] = parts.filter((part) => part !== digits);
-  if (digits === undefined || first === undefined || second === undefined || more.length > 0) throw new Error(NO_DATE);
-  const year = Number(digits);
-  if (year < 1970) throw unset(text);
-  if (!/^(?!-)\+?[a-z\d\s,./-]*$/i.test(date)) throw new Error(NO_DATE);
-  const [month, day] = monthAndDay(first, second, parts[0] === digits, text);
-  const midnight = new Date(Date.UTC(year, month - 1, day));
-  if (midnight.getUTCMonth() !== month - 1 || midnight.getUTCDate() !== day)
-    throw new Error(`expected a date, but the calendar has no day "${text}"`);
-  return [year, month - 1, day];
+/** Uses the zone of the process, which Node.js takes from `TZ`, because luxon's named zones are many times slower. */
+function inLocalZone(clockMs: number, text: string): number {
+  const { TZ = '' } = process.env;
+  if (TZ === '')
+    throw new Error(`"${text}" has no time zone: ${WRITE_OFFSET}, or set TZ, such as TZ=UTC or TZ=Europe/Paris`);
+  checkZone(TZ);
+  const local = DateTime.fromMillis(clockMs, OPTIONS).setZone('system', { keepLocalTime: true });
+  if (local.toMillis() + local.offset * 60_000 !== clockMs)
+    throw new Error(`"${text}" does not exist in ${TZ}, whose clocks skip it: ${WRITE_OFFSET}`);
+  if (local.getPossibleOffsets().length > 1)
+    throw new Error(`"${text}" exists twice in ${TZ}, whose clocks repeat it: ${WRITE_OFFSET}`);
+  return local.toMillis();
 }
 
-function monthAndDay(first: string, second: string, followsYear: boolean, text: string): readonly [number, number] {
-  const [name, digits] = /^\d/.test(first) ? [second, first] : [first, second];
-  if (!/^\d/.test(name)) {
-    const month = MONTHS.indexOf(name.slice(0, 3).toLowerCase()) + 1;
-    if (month === 0 || !/^\d/.test(digits)) throw new Error(NO_DATE);
-    return [month, Number(digits)];
-  }
-  const [one, other] = [Number(first), Number(second)];
-  if (followsYear || one === other || other > 12) return [one, other];
-  if (one > 12) return [other, one];
-  throw new Error(`the day or the month may come first in "${text}": begin with the year, ${EXAMPLE}`);
+let checkedZone: string | undefined;
+
+/** Node.js silently uses UTC if it does not know the name, or its letter case. */
+function checkZone(name: string): void {
+  if (name === checkedZone) return;
+  const resolved = (options = {}) => new Intl.DateTimeFormat('en-US', options).resolvedOptions().timeZone;
+  if (ABBREVIATION.test(name) || !IANAZone.isValidZone(name) || resolved({ timeZone: name }) !== resolved())
+    throw new Error(`TZ: expected the name of a time zone, such as UTC or Europe/Paris, but found "${name}"`);
+  checkedZone = name;
 }
