@@ -271,7 +271,6 @@ export const FALSE_ALARMS: readonly NamedRun[] = [
     name: 'The checker expected an assignment to replace a concurrent one with a later timestamp.',
     file: '249160933.json.gz',
   },
-  // Limits of the product, which the checkers must allow.
   {
     name: 'The next owners of a key need not show what one of two former owners returned to a read with r=1.',
     file: '977379995-pair.json.gz',
@@ -280,7 +279,6 @@ export const FALSE_ALARMS: readonly NamedRun[] = [
     name: 'An owner that resumes takes the time from old heartbeats, so it may return a value that has expired.',
     file: '1602443385.json.gz',
   },
-
   {
     name: 'An owner with a wrong clock kept an expired sibling, which won there once the bucket had LWW.',
     file: '730080657.json.gz',
@@ -289,7 +287,6 @@ export const FALSE_ALARMS: readonly NamedRun[] = [
     name: 'The long reply of a Redis update was lost on a link that had just been cut in one direction.',
     file: '1091852857.json.gz',
   },
-  // Faults of a checker, or of the simulator.
   {
     name: 'The checker compared the owners when only one of them had dropped a thousand expired values.',
     file: '467970730.json.gz',
@@ -528,5 +525,15 @@ export const FALSE_ALARMS: readonly NamedRun[] = [
     name: 'Most clocks were set back, and a step of the timestamps made a new value expire half a second late.',
     file: '1735166567.json.gz',
     failsOn: 'e4822563',
+  },
+  {
+    name: 'The checker took settings and tokens for one snapshot, although two requests return them.',
+    file: '1439727890.json.gz',
+    failsOn: '2985ddaf',
+  },
+  {
+    name: 'The checker expected requests to restart in a view that reached a paused node just after their wait had ended.',
+    file: '1439728471.json.gz',
+    failsOn: '2985ddaf',
   },
 ];
