@@ -248,11 +248,12 @@ describe('the rule of documents', () => {
 
   it.each([
     ['docs/a.md', 'Unlike 0.1.0. Install quorate-0.1.0.tgz', 2],
-    ['docs/a.md', '0.2.0, etcd 3.4.16, 10.0.1.0 and 0.1.0.7', 0],
+    ['docs/a.md', 'Unlike 0.2.1', 1],
+    ['docs/a.md', '0.3.0, etcd 3.4.16, 10.0.1.0 and 0.1.0.7', 0],
     ['docs/a.md', '<!-- bench:begin -->\n0.1.0\n<!-- bench:end -->\n0.1.0', 1],
     ['docs/upgrade.md', 'From 0.1.0', 0],
   ])('finds earlier releases in %s: %j', (path, text, found) => {
-    const changelog = file('CHANGELOG.md', '## 0.2.0 - unreleased\n\n## 0.1.0 - 2020-01-01');
+    const changelog = file('CHANGELOG.md', '## 0.3.0 - unreleased\n\n## 0.2.1 - 2020-01-01');
     expect(earlierReleaseFindings([file(path, text)], changelog)).toHaveLength(found);
   });
 

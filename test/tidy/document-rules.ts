@@ -83,11 +83,13 @@ const GENERATED = /<!-- ([\w-]+):begin -->[\s\S]*?<!-- \1:end -->/g;
 const VERSION = /(?<![\d.])\d+\.\d+\.\d+(?!\.?\d)/g;
 
 /**
- * Finds pages that name one of the changelog's releases other than the newest. Results and generated sections are exempt,
- * because a measurement must say which release it is of.
+ * Finds pages that name a release before the changelog's newest: one that it lists, or an earlier minor release. Results
+ * and generated sections are exempt, because a measurement must say which release it is of.
  */
 export function earlierReleaseFindings(pages: readonly SourceFile[], changelog: SourceFile): Finding[] {
-  const [, ...earlier] = Array.from(changelog.text.matchAll(/^## (\d\S+)/gm), ([, release]) => release);
+  const [newest = '', ...listed] = Array.from(changelog.text.matchAll(/^## (\d\S+)/gm), ([, release]) => release);
+  const [major, minor] = newest.split('.');
+  const earlier = [...listed, ...Array.from({ length: Number(minor) }, (_, before) => `${major}.${before}.0`)];
   return pages
     .filter(({ path }) => !HISTORY_PAGES.includes(path))
     .flatMap(({ path, text }) =>
