@@ -2,7 +2,6 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { aBadNodeReport } from './bad-node/report-builders.ts';
 import { markersOf, updateDocs, withSection } from './docs.ts';
 import { aQuorumsReport } from './quorums/report-builder.ts';
 import { aFullReport } from './report/full-report-builder.ts';
@@ -28,12 +27,12 @@ describe('a document with a section', () => {
 });
 
 describe('the command', () => {
-  const EMPTY = `# Title\n\n${BEGIN}\n${END}\n${markersOf('bad-node').join('\n')}\n`;
+  const EMPTY = `# Title\n\n${BEGIN}\n${END}\n`;
   const PAGES = ['README.md', 'docs/inside/results.md'];
   const REPORT = aFullReport();
   let root = '';
   let results = '';
-  const update = (check: boolean) => updateDocs({ root, results, badNode: join(root, 'bad-node'), check }, () => {});
+  const update = (check: boolean) => updateDocs({ root, results, check }, () => {});
   const pages = () => Promise.all(PAGES.map((page) => readFile(join(root, page), 'utf8')));
 
   beforeEach(async () => {
@@ -41,9 +40,6 @@ describe('the command', () => {
     results = join(root, 'report.json');
     await mkdir(join(root, 'docs', 'inside'), { recursive: true });
     for (const page of PAGES) await writeFile(join(root, page), EMPTY);
-    await mkdir(join(root, 'bad-node'));
-    for (const run of [1, 2, 3])
-      await writeFile(join(root, 'bad-node', `${run}.json`), JSON.stringify(aBadNodeReport()));
   });
 
   afterEach(() => rm(root, { recursive: true }));
@@ -75,16 +71,6 @@ describe('the command', () => {
     await writeReport(join(root, 'ycsb.json'), aReport({ series }));
     await update(false);
     expect((await pages())[1]?.match(/YCSB \w/g)).toEqual(['YCSB B']);
-  });
-
-  it('writes the plot, and notices when it is missing', async () => {
-    const plot = join(root, 'docs', 'bad-node.svg');
-    await writeReport(results, REPORT);
-    await update(false);
-    expect((await pages())[1]).toContain('](../bad-node.svg)');
-    expect(await readFile(plot, 'utf8')).toMatch(/^<svg /);
-    await rm(plot);
-    expect(await update(true)).toBe(1);
   });
 
   it.each([
@@ -119,8 +105,6 @@ describe('the command', () => {
 it('has written the pages of this repository from the committed results', async () => {
   const output: string[] = [];
   const files = { root: '.', results: 'bench/results/report.json' };
-  const code = await updateDocs({ ...files, badNode: 'bench/results/bad-node', check: true }, (text) =>
-    output.push(text),
-  );
+  const code = await updateDocs({ ...files, check: true }, (text) => output.push(text));
   expect({ code, output }).toMatchObject({ code: 0 });
 });

@@ -2,7 +2,6 @@
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
-import { badNodePlot, badNodeSection, PLOT_FILE, readBadNodeReports } from './bad-node/docs.ts';
 import { etcdReport } from './etcd/report.ts';
 import { etcdHeadline, etcdSection } from './etcd/text.ts';
 import { quorumsPlot } from './quorums/plot.ts';
@@ -18,7 +17,7 @@ import { percent } from './report/units.ts';
 import { invalidity, tallyOf } from './report/validity.ts';
 
 /** A page has at most one generated section of each name. */
-type SectionName = 'bench' | 'etcd' | 'bad-node' | 'quorums' | 'quorums-down' | 'ycsb' | 'timeline';
+type SectionName = 'bench' | 'etcd' | 'quorums' | 'quorums-down' | 'ycsb' | 'timeline';
 
 export const markersOf = (name: SectionName) => [`<!-- ${name}:begin -->`, `<!-- ${name}:end -->`] as const;
 
@@ -32,15 +31,13 @@ export interface DocsOptions {
   readonly root: string;
   /** The report of the part `main`, if the page has a section for it. The others are beside it, and named after their sections. */
   readonly results: string;
-  /** The folder with the reports of `bad-node`. */
-  readonly badNode: string;
   /** Write nothing, and only compare. */
   readonly check?: boolean;
 }
 
 /** Resolves to the exit code: 1 if a checked page is out of date. Rejects if the report must not be published. */
 export async function updateDocs(options: DocsOptions, say: (text: string) => void): Promise<number> {
-  const { root, results, badNode, check = false } = options;
+  const { root, results, check = false } = options;
   const inside = join(root, 'docs', 'inside');
   const [figures, readme] = [join(inside, 'results.md'), join(root, 'README.md')];
   let code = 0;
@@ -80,12 +77,6 @@ export async function updateDocs(options: DocsOptions, say: (text: string) => vo
     // YCSB C sends only plain reads, whose rate stands in the section on etcd.
     const series = report.series.filter(({ workload }) => workload !== 'YCSB C');
     await update(figures, file, resultsSection({ ...report, series }, linkTo(file), part), name);
-  }
-  if (existsSync(badNode)) {
-    const reports = await readBadNodeReports(badNode);
-    expectRuns(badNode, reports);
-    await update(figures, badNode, badNodeSection(reports, linkTo(badNode)), 'bad-node');
-    await draw(PLOT_FILE, badNode, badNodePlot(reports));
   }
   for (const name of ['quorums', 'quorums-down'] as const) {
     const file = join(dirname(results), `${name}.json`);

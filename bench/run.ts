@@ -5,7 +5,6 @@
 import { CommanderError } from 'commander';
 import { setSignalDefaults } from '../src/cli/process-signals.ts';
 import { isClosedPipe } from '../src/cli/terminal.ts';
-import { addBadNode } from './bad-node/command.ts';
 import { addChurn } from './churn/command.ts';
 import { benchCommand } from './command/options.ts';
 import { type DocsOptions, updateDocs } from './docs.ts';
@@ -40,7 +39,6 @@ const command = benchCommand(bench)
   .configureOutput({ outputError: (text, write) => write(`quorate bench: ${text.replace(/^error: /, '')}`) });
 command.commandsGroup('Commands:');
 addQuorums(command);
-addBadNode(command);
 addEtcd(command);
 for (const add of [addBatch, addConditional, addRedis, addCache, addChanges, addDataTypes]) add(command);
 for (const add of [addOverload, addRepair, addRebalance, addLarge]) add(command);
@@ -57,7 +55,6 @@ command
   .alias('readme')
   .description('in a clone: write the measured parts of README.md and of the manual')
   .option('--results <file>', 'the main report; those of other parts are beside it', 'bench/results/report.json')
-  .option('--bad-node <folder>', 'the reports of `bad-node`', 'bench/results/bad-node')
   .option('--check', 'write nothing, and exit with 1 if a page is out of date')
   .action(async (options: Omit<DocsOptions, 'root'>) => {
     process.exitCode = await updateDocs({ ...options, root: '.' }, say);

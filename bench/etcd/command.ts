@@ -2,14 +2,6 @@
 import { writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { type Command, Option } from 'commander';
-import { expectEtcd, openEtcd } from '../bad-node/etcd-subject.ts';
-import { needsOf } from '../bad-node/faults.ts';
-import { measureRun } from '../bad-node/measure-run.ts';
-import { openQuorate } from '../bad-node/quorate-subject.ts';
-import type { Run } from '../bad-node/report.ts';
-import type { Subject } from '../bad-node/subject.ts';
-import { calmTally, setupName } from '../bad-node/text.ts';
-import { sendTraffic, VALUE_BYTES } from '../bad-node/traffic.ts';
 import { addLoadOptions } from '../command/options.ts';
 import { orderOf } from '../command/rounds.ts';
 import { type Runner, type RunnerOptions, type Side, withRunner } from '../command/runner.ts';
@@ -27,8 +19,14 @@ import { count } from '../report/units.ts';
 import { expectValid, tallyOf } from '../report/validity.ts';
 import { measureRow, prepareModest } from '../scenarios/greedy-client.ts';
 import { inBatches } from '../stores/batches.ts';
+import { expectEtcd, openEtcd } from './etcd-subject.ts';
+import { failedIn, measureRun, RATE_PER_S, requestsIn } from './freeze.ts';
+import { openQuorate } from './quorate-subject.ts';
+import type { Run } from './report.ts';
 import { type EtcdReport, etcdReport } from './report.ts';
+import type { Subject } from './subject.ts';
 import { etcdSummary } from './text.ts';
+import { sendTraffic, VALUE_BYTES } from './traffic.ts';
 
 interface EtcdOptions extends RunnerOptions {
   readonly etcd: string;
@@ -36,8 +34,6 @@ interface EtcdOptions extends RunnerOptions {
   readonly json?: string;
 }
 
-const SETUP = { store: 'quorate', nodes: 3, processes: 1, isThroughClient: false } as const;
-const BAD_NODE = { faults: ['freeze'], ratePerS: 400, nice: 0 } as const;
 const LISTED = 50;
 /** Batches write these disjoint sets of keys in turn, so that concurrent ones do not compete for a key. */
 const BULK_SETS = 10;
@@ -63,11 +59,10 @@ async function compare(options: EtcdOptions): Promise<void> {
   expectEtcd(program);
   await expectWritable(json);
   announce(takesS(options));
-  const origin = { ...newOrigin(), machine: await checkMachine(tmpdir()), ratePerS: BAD_NODE.ratePerS, seconds };
+  const origin = { ...newOrigin(), machine: await checkMachine(tmpdir()), ratePerS: RATE_PER_S, seconds };
   const report: EtcdReport = await withRunner(options, async (runner) => {
-    const needs = needsOf(BAD_NODE.faults);
-    const own = await openQuorate(runner, SETUP, needs, tmpdir());
-    const withBad = await openEtcd(runner, program, SETUP.nodes, needs, tmpdir());
+    const own = await openQuorate(runner);
+    const withBad = await openEtcd(runner, program);
     const [leader, follower] = [await withBad('leader'), await withBad('follower')];
     const modest = [await prepareModest(runner, own, options.keys), await prepareModest(runner, leader, options.keys)];
     const rates = await measureRates(runner, [own, leader]);
@@ -130,11 +125,13 @@ async function measureFrozen(runner: Runner, own: Subject, etcd: readonly Subjec
   if (warmup === undefined) await sendTraffic(own.newKinds(), WARMUP_PER_S, warmupRequests / WARMUP_PER_S);
   for (let round = 0; round < repetitions; round++) {
     for (const subject of orderOf(subjects.length, round).flatMap((i) => subjects[i] ?? [])) {
-      say(`frozen node, round ${round + 1} of ${repetitions}: ${setupName(subject.setup)}`);
+      say(`frozen node, round ${round + 1} of ${repetitions}: ${subject.info.name}`);
       await subject.recover();
       const warmupS = warmup ?? subject.restS;
-      const run = await measureRun(subject, { ...BAD_NODE, seconds, warmupS, say: () => {} });
-      expectValid([calmTally(run)]);
+      const run = await measureRun(subject, seconds, warmupS);
+      expectValid([
+        { name: subject.info.name, requests: requestsIn(run.calm.kinds), failed: failedIn(run.calm.kinds) },
+      ]);
       runs.push(run);
       await subject.recover();
     }

@@ -1,5 +1,5 @@
 /** A report of `etcd` as text: for the terminal, the README and the page of results. */
-import { failedIn, requestsIn, worstP99Ms } from '../bad-node/figures.ts';
+
 import { GREEDY } from '../load/greedy.ts';
 import type { Sample } from '../report/bench-report.ts';
 import { isBusy, originText } from '../report/method.ts';
@@ -7,6 +7,7 @@ import { failedOf } from '../report/series.ts';
 import { formatTable, markdownTable, markdownText, type Table } from '../report/table.ts';
 import { count, NOT_MEASURED, plural, rangeText, ratioText, smallPercent, supported } from '../report/units.ts';
 import { median, sum } from '../statistics.ts';
+import { failedIn, requestsIn, worstP99Ms } from './freeze.ts';
 import type { EtcdReport } from './report.ts';
 
 /** Two identical clusters can differ by this factor. */

@@ -34,7 +34,7 @@ const LAYERS: readonly (readonly string[])[] = [
     ['report'],
     ['load'],
     ['command'],
-    ['bad-node', 'churn', 'large', 'parts', 'quorums', 'repair'],
+    ['churn', 'large', 'parts', 'quorums', 'repair'],
     ['scenarios'],
     ['etcd'],
     ['docs.ts'],

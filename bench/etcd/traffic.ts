@@ -1,4 +1,4 @@
-/** The requests that clients send while a node is bad. */
+/** The requests that clients send to a healthy cluster, and while a node is frozen. */
 import { type Client, clientOf } from '../load/client.ts';
 import { fill } from '../load/fill.ts';
 import { openLoop } from '../load/loops.ts';

@@ -1,29 +1,26 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { messageOf } from '../../src/platform/contracts/errors.ts';
 import { freePorts } from '../../src/testing/free-ports.ts';
-import { withPriority } from '../../src/testing/server-process.ts';
 import { until } from '../../src/testing/until.ts';
 import { Workspace } from '../../src/testing/workspace.ts';
-import { RELAY_HOST } from '../cluster/relay.ts';
 import type { Runner } from '../command/runner.ts';
-import { peerTarget, type Target } from '../command/target.ts';
+import { peerTarget } from '../command/target.ts';
 import { TIMEOUT_MS } from '../load/measure.ts';
 import { ETCD } from '../stores/etcd.ts';
 import { connectGrpc } from '../stores/grpc.ts';
 import { fieldAt, integerField } from '../stores/protobuf.ts';
-import { PeerLinks } from './peer-links.ts';
 import type { Setup } from './report.ts';
-import type { Needs, Subject } from './subject.ts';
+import type { Subject } from './subject.ts';
 import { fillKeys, putAndGet } from './traffic.ts';
-import { NOT_REQUESTED } from './unavailable.ts';
 
 type EtcdSetup = Extract<Setup, { store: 'etcd' }>;
 
+const MEMBERS = 3;
 const WITHIN_MS = 60_000;
 const OUTPUT_MAX = 2000;
-const NO_SLOW_DISK = { reason: 'etcd flushes without the C library, in which the delay is injected' };
 
 /** Throws unless the program runs, and is etcd. */
 export function expectEtcd(program: string): void {
@@ -35,49 +32,35 @@ export function expectEtcd(program: string): void {
   }
 }
 
-/** Starts members with their data within `parent`, and returns them for each role. The runner removes them. */
-export async function openEtcd(runner: Runner, program: string, nodes: number, needs: Needs, parent: string) {
+/** Starts three members, and returns them for each role of the one that freezes. The runner removes them. */
+export async function openEtcd(runner: Runner, program: string) {
   runner.say('starting etcd');
-  const links = needs.links ? new PeerLinks() : NOT_REQUESTED;
-  const ports = await freePorts(2 * nodes);
-  const workspace = new Workspace(parent);
-  const peerHost = 'reason' in links ? '127.0.0.1' : RELAY_HOST;
-  const members = Array.from({ length: nodes }, (_, i) => {
+  const ports = await freePorts(2 * MEMBERS);
+  const workspace = new Workspace(tmpdir());
+  const members = Array.from({ length: MEMBERS }, (_, i) => {
     const [clientPort = 0, peerPort = 0] = ports.slice(2 * i);
-    return new Member({ program, workspace, name: `m${i + 1}`, clientPort, peerHost, peerPort });
+    return new Member({ program, workspace, name: `m${i + 1}`, clientPort, peerPort });
   });
   runner.defer(async () => {
     await Promise.all(members.map((member) => member.kill()));
-    if (!('reason' in links)) links.close();
     await workspace.remove();
   });
-  const [bad, other] = members;
-  if (bad === undefined || other === undefined) throw new Error('etcd needs several members');
-  if (!('reason' in links)) {
-    // Each request of one member to another names its sender.
-    links.recognize((piece) => piece.includes(`X-Peerurls: ${bad.peerUrl}\r\n`));
-    for (const member of members) await links.relay(member.options.peerPort, member === bad);
-  }
+  const [frozen, other] = members;
+  if (frozen === undefined || other === undefined) throw new Error('etcd needs several members');
   await Promise.all(members.map((member) => member.start(members)));
   const target = await runner.open(peerTarget({ store: ETCD, addresses: members.map(({ url }) => url) }));
-  const healthy = members.filter((member) => member !== bad).map(({ url }) => url);
+  const healthy = members.filter((member) => member !== frozen).map(({ url }) => url);
   await fillKeys(ETCD, healthy);
-  return async (role: EtcdSetup['role']): Promise<Subject & Target> => {
-    const recover = () => elect(role === 'leader' ? bad : other, members);
+  return async (role: EtcdSetup['role']): Promise<Subject> => {
+    const recover = () => elect(role === 'leader' ? frozen : other, members);
     await recover();
     return {
       ...target,
-      setup: { store: 'etcd', nodes, role },
-      version: target.info.version,
+      setup: { store: 'etcd', role },
       restS: 1,
-      disk: NO_SLOW_DISK,
-      links,
       newKinds: () => putAndGet(ETCD, healthy, 'linearizable '),
-      signal: (signal) => bad.signal(signal),
-      kill: () => bad.kill(),
-      restart: (nice) => bad.start(members, nice),
+      signal: (signal) => frozen.signal(signal),
       recover,
-      hedging: async () => undefined,
     };
   };
 }
@@ -108,8 +91,6 @@ interface MemberOptions {
   readonly workspace: Workspace;
   readonly name: string;
   readonly clientPort: number;
-  /** Where the other members reach it. */
-  readonly peerHost: string;
   readonly peerPort: number;
 }
 
@@ -125,8 +106,7 @@ class Member {
   }
 
   get peerUrl(): string {
-    const { peerHost, peerPort } = this.options;
-    return `http://${peerHost.includes(':') ? `[${peerHost}]` : peerHost}:${peerPort}`;
+    return `http://127.0.0.1:${this.options.peerPort}`;
   }
 
   private get isRunning(): boolean {
@@ -134,14 +114,14 @@ class Member {
   }
 
   /** Resolves once it knows a leader. Rejects with its last output if it ends before. */
-  async start(members: readonly Member[], nice = 0): Promise<void> {
-    const { program, workspace, name, peerPort } = this.options;
+  async start(members: readonly Member[]): Promise<void> {
+    const { program, workspace, name } = this.options;
     const args = [
       `--name=${name}`,
       `--data-dir=${join(workspace.folder, name)}`,
       `--listen-client-urls=${this.url}`,
       `--advertise-client-urls=${this.url}`,
-      `--listen-peer-urls=http://127.0.0.1:${peerPort}`,
+      `--listen-peer-urls=${this.peerUrl}`,
       `--initial-advertise-peer-urls=${this.peerUrl}`,
       `--initial-cluster=${members.map((member) => `${member.options.name}=${member.peerUrl}`)}`,
       // The default since 3.5. Without it, a follower that was cut off deposes a healthy leader.
@@ -151,7 +131,7 @@ class Member {
       `--quota-backend-bytes=${2 ** 33}`,
     ];
     this.output = '';
-    this.child = spawn(...withPriority(program, args, nice), { stdio: ['ignore', 'ignore', 'pipe'] });
+    this.child = spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe'] });
     const track = () => workspace.track(members.flatMap(({ isRunning, child }) => (isRunning && child?.pid) || []));
     track();
     this.child.once('exit', track);
