@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { Transfer } from '../admin/api.ts';
 import { nodeId, partition } from '../core/ids.ts';
 import { readableSize } from '../core/text/readable-size.ts';
-import { progressBar, progressLines, progressText, readableCount, readableTime } from './progress.ts';
+import { progressBar, progressLines, progressText, readableCount } from './progress.ts';
 
 const MIB = 1024 ** 2;
 const replica = (more: Partial<Transfer>): Transfer => ({
@@ -13,7 +13,7 @@ const replica = (more: Partial<Transfer>): Transfer => ({
 it('progress is a part, an amount, a rate and the time that is left', () => {
   const text = (done: number, total: number, perSecond: number, withBar = false) =>
     progressText({ done, total, perSecond }, withBar, readableCount);
-  expect(text(1500, 6000, 500.4)).toBe('25%, 1,500 of 6,000, 500/s, 9s left');
+  expect(text(1500, 6000, 500.4)).toBe('25%, 1,500 of 6,000, 500/s, 9 s left');
   expect(text(1500, 6000, 0, true)).toBe('[######..................] 25%, 1,500 of 6,000');
   expect(text(0, 0, 0)).toBe('0%, 0 of 0');
 });
@@ -26,7 +26,7 @@ describe('the progress of transfers', () => {
       replica({ to: nodeId('n5'), doneBytes: 25 * MIB }),
     ];
     expect(progressLines(replicas, false)).toEqual([
-      'n4 fetches 2 partitions: 75%, 150MiB of 200MiB, 5.0MiB/s, 10s left',
+      'n4 fetches 2 partitions: 75%, 150MiB of 200MiB, 5.0MiB/s, 10 s left',
       'n5 fetches 1 partition: 25%, 25MiB of 100MiB',
     ]);
     expect(progressLines(replicas, true)[0]).toContain(': [##################......] 75%, ');
@@ -64,7 +64,6 @@ it('figures are rounded for people', () => {
     '35MiB',
     '1.3GiB',
   ]);
-  expect([0.2, 89, 91, 5399, 11_100].map(readableTime)).toEqual(['1s', '89s', '2m', '1h 30m', '3h 5m']);
   expect([0, 0.5, 1].map((part) => progressBar(part).replaceAll('.', ''))).toEqual([
     '[]',
     `[${'#'.repeat(12)}]`,

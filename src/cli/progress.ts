@@ -1,5 +1,6 @@
 import type { Transfer } from '../admin/api.ts';
 import { groupedBy, sum } from '../core/lists.ts';
+import { readableDuration } from '../core/text/readable-duration.ts';
 import { readableSize } from '../core/text/readable-size.ts';
 
 export interface Progress {
@@ -10,7 +11,7 @@ export interface Progress {
   readonly perSecond: number;
 }
 
-/** `[######..................] 25%, 1.0GiB of 4.0GiB, 10MiB/s, 5m left`. `figure` formats an amount. */
+/** `[######..................] 25%, 1.0GiB of 4.0GiB, 10MiB/s, 5 min left`. `figure` formats an amount. */
 export function progressText(
   { done, total, perSecond }: Progress,
   withBar: boolean,
@@ -22,7 +23,10 @@ export function progressText(
     `${figure(done)} of ${figure(total)}`,
     ...(perSecond === 0
       ? []
-      : [`${figure(perSecond)}/s`, `${readableTime(Math.max(0, total - done) / perSecond)} left`]),
+      : [
+          `${figure(perSecond)}/s`,
+          `${readableDuration(1000 * Math.ceil(Math.max(0, total - done) / perSecond))} left`,
+        ]),
   ];
   return figures.join(', ');
 }
@@ -74,13 +78,6 @@ export function readableCount(count: number): string {
 /** `1 key`, `1,234 keys`. */
 export function countOf(count: number, thing: string): string {
   return `${readableCount(count)} ${thing}${count === 1 ? '' : 's'}`;
-}
-
-/** `40s`, `12m`, `3h 5m`. */
-export function readableTime(seconds: number): string {
-  if (seconds < 90) return `${Math.ceil(seconds)}s`;
-  const minutes = Math.round(seconds / 60);
-  return minutes < 90 ? `${minutes}m` : `${Math.floor(minutes / 60)}h ${minutes % 60}m`;
 }
 
 const BAR_CELLS = 24;

@@ -1,36 +1,13 @@
 import type { BucketProperties } from '../core/cluster/bucket-properties.ts';
-
-const SIZES = [
-  [1024 ** 4, 'TiB'],
-  [1024 ** 3, 'GiB'],
-  [1024 ** 2, 'MiB'],
-  [1024, 'KiB'],
-] as const;
-
-export function bytes(count: number): string {
-  const [size, unit] = SIZES.find(([size]) => count >= size) ?? [1, 'B'];
-  return `${digits(count / size)}\u00a0${unit}`;
-}
+import { readableDuration } from '../core/text/readable-duration.ts';
 
 /** Up to three significant digits, but all of those before the decimal point. */
 export function digits(value: number): string {
   return value >= 100 ? Math.round(value).toLocaleString('en') : String(Number(value.toPrecision(3)));
 }
 
-export function ms(value: number): string {
-  return value < 1000 ? `${digits(value)}\u00a0ms` : seconds(value / 1000);
-}
-
-const UNITS = [
-  [86_400, 'd'],
-  [3600, 'h'],
-  [60, 'min'],
-] as const;
-
-export function seconds(value: number): string {
-  const [size, unit] = UNITS.find(([size]) => value >= 2 * size) ?? [1, 's'];
-  return `${size === 1 ? digits(value) : Math.floor(value / size)}\u00a0${unit}`;
-}
+/** Never wraps between the number and its unit. */
+export const ms = (value: number): string => readableDuration(value).replace(' ', '\u00a0');
 
 export function percent(share: number): string {
   return `${digits(share * 100)}\u00a0%`;
@@ -53,7 +30,7 @@ export function propertyWords({ conflict, ttl, sloppy, writeR }: BucketPropertie
 
 /** The distance of a time from now, past or future, in whole seconds. The clocks of nodes and browser may differ. */
 export function since(time: string): string {
-  return seconds(Math.floor(Math.abs(Date.parse(time) - Date.now()) / 1000));
+  return ms(1000 * Math.floor(Math.abs(Date.parse(time) - Date.now()) / 1000));
 }
 
 /** The time of day, in 24-hour format independent of the locale. */

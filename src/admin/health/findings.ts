@@ -1,8 +1,10 @@
 /** Slow nodes and faulty links as problems for operators, and the problems that are merely their consequences. */
+
 import { diagnose, type Finding, type ReportingNode } from '../../core/health/diagnosis.ts';
 import type { NodeId } from '../../core/ids.ts';
+import { readableDuration } from '../../core/text/readable-duration.ts';
 import type { SeenMember } from '../seen-members.ts';
-import { formatDuration, joinEffects, type Problem } from './problem-text.ts';
+import { joinEffects, type Problem } from './problem-text.ts';
 
 /** A disk whose flushes take less than this is reported as slow, even though it counts as stalled during each one. */
 const HANGS_MS = 5000;
@@ -76,38 +78,38 @@ function textsOf(finding: Finding): readonly [problem: string, detail: string, a
       const share = pausedPercent > 0 ? ` ${Math.round(pausedPercent)} % of the time,` : '';
       return [
         `${id} gets too little processor time`,
-        `its own clients wait, because it is paused${share} for about ${formatDuration(pauseMs)} at a time`,
+        `its own clients wait, because it is paused${share} for about ${readableDuration(pauseMs)} at a time`,
         `See what else runs on the machine of ${id}, whether a CPU limit throttles it, and whether its memory is full`,
       ];
     }
     case 'busy':
       return [
         `${id} is blocked by its own work`,
-        `its own clients wait, for about ${formatDuration(finding.report.pauseMs)} at a time`,
+        `its own clients wait, for about ${readableDuration(finding.report.pauseMs)} at a time`,
         `Look for large values and long scripts in \`/v1/cluster/requests\` of ${id}. Have clients use all nodes, or add a node`,
       ];
     case 'slow-disk':
       return [
         `the disk of ${id} is slow`,
-        `a flush takes about ${formatDuration(finding.report.flushMs)} there`,
+        `a flush takes about ${readableDuration(finding.report.flushMs)} there`,
         `See what else uses the disk of ${id}, or move its data folder to a faster one`,
       ];
     case 'slow-network':
       return [
         `the network of ${id} is slow`,
-        `a round trip to ${id} takes about ${formatDuration(finding.roundTripMs)}`,
+        `a round trip to ${id} takes about ${readableDuration(finding.roundTripMs)}`,
         `Check the network interface of ${id} and its switch port for overload and packet loss. ${SET_ZONES}`,
       ];
     case 'slow-link':
       return [
         `the link between ${id} and ${other} is slow`,
-        `a round trip takes about ${formatDuration(finding.roundTripMs)}`,
+        `a round trip takes about ${readableDuration(finding.roundTripMs)}`,
         `Check the route between ${id} and ${other} for overload and packet loss. ${SET_ZONES}`,
       ];
     case 'slow-zones':
       return [
         `the link between the zones ${finding.zones.join(' and ')} is slower than usual`,
-        `a round trip takes about ${formatDuration(finding.roundTripMs)}`,
+        `a round trip takes about ${readableDuration(finding.roundTripMs)}`,
         'Check the route between these zones for overload and packet loss',
       ];
     case 'receives-nothing':

@@ -12,12 +12,3 @@ export interface Problem {
 export const joinEffects = (...effects: readonly string[]): string => effects.filter((one) => one !== '').join('; ');
 
 export const capitalised = (text: string): string => `${text.slice(0, 1).toUpperCase()}${text.slice(1)}`;
-
-export function formatDuration(ms: number): string {
-  const seconds = ms / 1000;
-  if (seconds < 0.095) return `${Math.round(ms)} ms`;
-  if (seconds < 10) return `${seconds.toFixed(1)} s`;
-  if (seconds < 120) return `${Math.round(seconds)} s`;
-  if (seconds < 7200) return `${Math.round(seconds / 60)} min`;
-  return seconds < 172_800 ? `${Math.round(seconds / 3600)} h` : `${Math.round(seconds / 86_400)} days`;
-}

@@ -7,6 +7,7 @@ import type { Member } from '../../core/cluster/cluster-state.ts';
 import { byEntry } from '../../core/cluster/processes.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { formatList } from '../../core/lists.ts';
+import { readableDuration } from '../../core/text/readable-duration.ts';
 import type { CoordinatorDeps } from '../../replication/coordinator/coordinator-deps.ts';
 import { SKEW_MS_MAX } from '../../replication/membership/failure-detection/peer-clocks.ts';
 import type { Membership } from '../../replication/membership/membership.ts';
@@ -18,7 +19,7 @@ import type { SeenMember, SeenMembers } from '../seen-members.ts';
 import { hasCorruptReplicas, ownersAhead } from '../sync-view.ts';
 import { Findings, findingProblem } from './findings.ts';
 import { type Outage, outagesOf } from './outages.ts';
-import { formatDuration, joinEffects, type Problem } from './problem-text.ts';
+import { joinEffects, type Problem } from './problem-text.ts';
 
 export interface HealthContext {
   readonly node: CoordinatorDeps;
@@ -160,7 +161,7 @@ const MEMBERS: ProblemKinds<JudgedMember> = {
     effect: (requests, id, _, { clockSkewMs }) =>
       joinEffects(
         requests,
-        `it is ${formatDuration(Math.abs(clockSkewMs))} ${clockSkewMs > 0 ? 'ahead' : 'behind'}, and ${id} uses the time of the others`,
+        `it is ${readableDuration(Math.abs(clockSkewMs))} ${clockSkewMs > 0 ? 'ahead' : 'behind'}, and ${id} uses the time of the others`,
       ),
     action: (id) => `Synchronise the clock of ${id} (NTP)`,
   },
@@ -241,7 +242,7 @@ const OWN: ProblemKinds<HealthContext> = {
     applies: ({ node }) => expiresLate(node.hlc),
     problem: (id) => `the time of ${id} was set back`,
     effect: (_, __, ___, { node }) => {
-      const lead = formatDuration(node.hlc.leadMs);
+      const lead = readableDuration(node.hlc.leadMs);
       return `new values and locks expire ${lead} late; the delay shrinks, and ends in about ${lead}`;
     },
     action: () =>

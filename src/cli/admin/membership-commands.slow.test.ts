@@ -276,7 +276,7 @@ describe('quorate status', () => {
     const [, , , rest = ''] = text.split('\n\n');
     expect(text).toMatch(/\nn4 +- .* waiting +up\n/);
     expect(rest).toMatch(/^n5 waits to be admitted: (npx )?quorate join n5 --url \S+\nstaged: join n4\n/);
-    expect(rest).toMatch(/\nn4 fetches 1 partition: 50%, 1.0KiB of 2.0KiB, 512B\/s, 2s left\n$/);
+    expect(rest).toMatch(/\nn4 fetches 1 partition: 50%, 1.0KiB of 2.0KiB, 512B\/s, 2 s left\n$/);
   });
 
   it('--wait returns when nothing moves any more and nobody joins or leaves', async () => {

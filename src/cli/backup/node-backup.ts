@@ -1,5 +1,6 @@
 import { credentialsOf } from '../../client/requests/credentials.ts';
 import { openStream } from '../../client/requests/open-stream.ts';
+import { readableSize } from '../../core/text/readable-size.ts';
 import { BackupReader } from '../../features/backups/backup-reader.ts';
 import { receiveBackup } from '../../features/backups/backup-transfer.ts';
 import type { FoundBackup } from '../../features/backups/restored-cluster.ts';
@@ -45,7 +46,7 @@ export async function backupNode(
 
 export async function reportBackup(folder: string, { identity, metadata, bytes }: NodeBackup): Promise<void> {
   for (const gap of metadata.gaps) say(`${folder}: ${gap}`);
-  const size = `${(bytes / 1e6).toFixed(1)} MB`;
+  const size = readableSize(bytes);
   await print(`${folder}: ${readableCount(metadata.objects)} objects of ${identity.node}, ${size}, verified\n`);
 }
 

@@ -60,9 +60,12 @@ function clockOf(day: string, time: string | undefined, text: string): number {
   // A dump's own form. `Date` reads it several times as fast as luxon, and also after the year 9999.
   const iso = new Date(`${day}T${clock}Z`);
   if (ISO_TIME.test(clock) && iso.toJSON()?.startsWith(`${day}T`)) return iso.getTime();
-  const date = dateOf(day, time === undefined ? DAYS : [...DAYS, ...COMPACT_DAYS], text);
-  const readings = TIMES.map((form) => DateTime.fromFormatParser(`${date} ${clock}`, form, OPTIONS));
-  return readings.find(({ isValid }) => isValid)?.toMillis() ?? Number.NaN;
+  const date = dateOf(day, time !== undefined && /^\d+$/.test(day) ? COMPACT_DAYS : DAYS, text);
+  for (const form of TIMES) {
+    const reading = DateTime.fromFormatParser(`${date} ${clock}`, form, OPTIONS);
+    if (reading.isValid) return reading.toMillis();
+  }
+  return Number.NaN;
 }
 
 /** In ISO 8601. */

@@ -1,4 +1,5 @@
 import { formatList } from '../../core/lists.ts';
+import { readableSize } from '../../core/text/readable-size.ts';
 import './buckets.css';
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
@@ -8,7 +9,7 @@ import { LEVEL_NAMES, parseLevel } from '../../core/quorum/quorum-spec.ts';
 import { formatBytes, parseBytes, SIZE_FORMS } from '../../platform/config/units.ts';
 import type { BucketUsage } from '../../replication/coordinator/api.ts';
 import { getJson, request, sendJson } from '../api.ts';
-import { bytes, count } from '../format.ts';
+import { count } from '../format.ts';
 import { Form, Missing, Outcome, Select, Text, takeFocus } from '../shared.tsx';
 import { useAction, usePoll } from '../use-poll.ts';
 
@@ -93,8 +94,8 @@ function QuotaForm({ bucket, quotaBytes, saved }: QuotaFormProps): VNode {
   return (
     <Form onSubmit={() => run(save)}>
       <p role="status">
-        {quotaBytes === undefined ? 'It has no quota.' : `Its quota is ${bytes(quotaBytes)}.`} Above a quota, writes
-        that add data are rejected.
+        {quotaBytes === undefined ? 'It has no quota.' : `Its quota is ${readableSize(quotaBytes)}.`} Above a quota,
+        writes that add data are rejected.
       </p>
       <div class="row">
         <Text label="Quota, or empty for none" value={text} placeholder="500MiB" onInput={setTyped} />

@@ -1,8 +1,9 @@
 import type { VNode } from 'preact';
 import type { BucketsView } from '../../admin/api.ts';
 import type { BucketProperties } from '../../core/cluster/bucket-properties.ts';
+import { readableSize } from '../../core/text/readable-size.ts';
 import type { Accuracy, BucketUsage } from '../../replication/coordinator/api.ts';
-import { bytes, count, percent, propertyWords } from '../format.ts';
+import { count, percent, propertyWords } from '../format.ts';
 import { useOneStop } from '../one-stop.ts';
 import { hrefTo, route } from '../route.ts';
 import { Bar, Missing, Section } from '../shared.tsx';
@@ -109,7 +110,7 @@ function Row({ bucket, usage, properties = {}, isDeleting, after }: RowProps): V
         {usage?.keys.toLocaleString('en')}
       </td>
       <td data-label="Size" class="figure">
-        {usage && bytes(usage.bytes)}
+        {usage && readableSize(usage.bytes)}
       </td>
       <td data-label="Accuracy" class={usage?.accuracy === 'partial' ? 'trouble' : ''}>
         {usage?.accuracy}
@@ -118,7 +119,7 @@ function Row({ bucket, usage, properties = {}, isDeleting, after }: RowProps): V
         {quotaBytes !== undefined && (
           <Bar share={share ?? 0}>
             {share !== undefined && `${percent(Math.round(share * 1000) / 1000)} of `}
-            {bytes(quotaBytes)}
+            {readableSize(quotaBytes)}
           </Bar>
         )}
       </td>

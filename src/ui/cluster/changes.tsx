@@ -3,9 +3,10 @@ import { useState } from 'preact/hooks';
 import type { BeforeAndAfter, ClusterView, PlanView } from '../../admin/api.ts';
 import type { ClusterChange } from '../../client/admin/cluster-admin.ts';
 import { changesNamed } from '../../client/admin/named-changes.ts';
+import { readableSize } from '../../core/text/readable-size.ts';
 import { request, sendJson, sentence } from '../api.ts';
 import { DestructiveButton } from '../destructive-button.tsx';
-import { bytes, count, percent } from '../format.ts';
+import { count, percent } from '../format.ts';
 import { Form, Missing, Outcome, Section, Select } from '../shared.tsx';
 import { type Action, useAction, usePoll } from '../use-poll.ts';
 
@@ -106,7 +107,7 @@ function Plan({ plan, action, run }: PlanProps): VNode {
       <p>
         {fetched === 0
           ? 'No copy moves.'
-          : `${count(fetched, 'copy moves', 'copies move')}, about ${bytes(plan.bytes)}.`}{' '}
+          : `${count(fetched, 'copy moves', 'copies move')}, about ${readableSize(plan.bytes)}.`}{' '}
         {`Every partition has copies in at least ${changeOf(spread, 'zone')}, and on at least ${changeOf(machines, 'machine')}.`}
       </p>
       {warnings.map(({ detail }) => (

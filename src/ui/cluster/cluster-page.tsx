@@ -2,8 +2,9 @@ import type { ComponentChildren, VNode } from 'preact';
 import type { CatchUpView, HintsView, RingView, TransfersView } from '../../admin/api.ts';
 import type { SyncView } from '../../admin/sync-view.ts';
 import { formatList, sum } from '../../core/lists.ts';
+import { readableSize } from '../../core/text/readable-size.ts';
 import { Unreachable } from '../api.ts';
-import { bytes, count, seconds } from '../format.ts';
+import { count, ms } from '../format.ts';
 import type { Overview } from '../overview.ts';
 import { Bar, Missing, Prose, Section } from '../shared.tsx';
 import { RING_EVERY_MS, usePoll } from '../use-poll.ts';
@@ -102,12 +103,12 @@ function hintFacts({ targets, refused: rejected, damaged, bytes: used, bytesMax 
       {targets.length === 0 && 'none'}
       {targets.map(({ target, count: kept, bytes: size, oldestMs }) => (
         <div key={target}>
-          {count(kept, 'write')} for {target}, {bytes(size)}, the oldest {seconds(oldestMs / 1000)} old
+          {count(kept, 'write')} for {target}, {readableSize(size)}, the oldest {ms(oldestMs)} old
         </div>
       ))}
       {used > bytesMax / 2 && (
         <div class="trouble">
-          {bytes(used)} of the {bytes(bytesMax)} that a node keeps
+          {readableSize(used)} of the {readableSize(bytesMax)} that a node keeps
         </div>
       )}
       {rejected > 0 && <div class="trouble">{count(rejected, 'write')} refused for lack of space since the start</div>}
@@ -131,7 +132,7 @@ function differences({ partitions, unheard }: SyncView): ComponentChildren {
         return (
           <div key={peer}>
             {count(found.length, 'partition')} with {peer}: {count(here, 'write')} missing here,{' '}
-            {there.toLocaleString('en')} there, for {seconds(Math.max(...found.map(({ forMs }) => forMs)) / 1000)}
+            {there.toLocaleString('en')} there, for {ms(Math.max(...found.map(({ forMs }) => forMs)))}
           </div>
         );
       })}
@@ -181,8 +182,8 @@ function Progress({ transfers }: { readonly transfers: readonly Transfer[] }): V
   const rate = sum(transfers.map(({ bytesPerSecond }) => bytesPerSecond));
   return (
     <Bar share={all === 0 ? 0 : done / all}>
-      {count(transfers.length, 'copy', 'copies')}, {bytes(done)} of {bytes(all)}
-      {rate > 0 && `, ${bytes(rate)}/s`}
+      {count(transfers.length, 'copy', 'copies')}, {readableSize(done)} of {readableSize(all)}
+      {rate > 0 && `, ${readableSize(rate)}/s`}
     </Bar>
   );
 }

@@ -5,7 +5,8 @@ import type { Trouble } from '../../admin/health/findings.ts';
 import type { NodeState, NodesView } from '../../admin/node-states.ts';
 import { byEntry } from '../../core/cluster/processes.ts';
 import { describeRetention } from '../../core/health/retention-text.ts';
-import { bytes, count, digits, seconds } from '../format.ts';
+import { readableSize } from '../../core/text/readable-size.ts';
+import { count, digits, ms } from '../format.ts';
 import { NodeLink } from '../node-link.tsx';
 import { useOneStop } from '../one-stop.ts';
 import { hrefTo } from '../route.ts';
@@ -77,7 +78,7 @@ export function Members({ cluster, ring }: MembersProps): VNode {
           })}
         </tbody>
       </table>
-      {describeRetention(nodes.data?.nodes ?? [], bytes, leader !== null).map((text) => (
+      {describeRetention(nodes.data?.nodes ?? [], readableSize, leader !== null).map((text) => (
         <p key={text} class="after">
           <Prose text={text} />
         </p>
@@ -170,7 +171,7 @@ function Row({ name, nodes, state, report, ring }: RowProps): VNode {
         {report && report.cpu !== null && `${Math.round(report.cpu * 100)} %`}
       </td>
       <td data-label="Memory" class="figure">
-        {report && report.memoryBytes !== null && bytes(report.memoryBytes)}
+        {report && report.memoryBytes !== null && readableSize(report.memoryBytes)}
       </td>
       <td data-label="Objects" class="figure">
         {report?.objects.toLocaleString('en')}
@@ -187,10 +188,10 @@ function Row({ name, nodes, state, report, ring }: RowProps): VNode {
 
 /** The bar is the node's share of the space that it could use. Other files on the disk are in neither number. */
 function Disk({ dataBytes, diskFreeBytes }: NodeState): VNode {
-  if (diskFreeBytes === null) return <>{bytes(dataBytes)}</>;
+  if (diskFreeBytes === null) return <>{readableSize(dataBytes)}</>;
   return (
     <Bar share={dataBytes / (dataBytes + diskFreeBytes || 1)}>
-      {bytes(dataBytes)} used, {bytes(diskFreeBytes)} free
+      {readableSize(dataBytes)} used, {readableSize(diskFreeBytes)} free
     </Bar>
   );
 }
@@ -229,7 +230,7 @@ function State({ member, report, hasSeveralVersions }: StateProps): VNode {
     report !== undefined && hasSeveralVersions && `release ${report.version}`,
     report !== undefined && report.catchingUp > 0 && `catches up with ${count(report.catchingUp, 'partition')}`,
     report !== undefined && report.hints > 0 && `keeps ${count(report.hints, 'hint')}`,
-    report !== undefined && report.uptimeS < 600 && `started ${seconds(report.uptimeS)} ago`,
+    report !== undefined && report.uptimeS < 600 && `started ${ms(1000 * report.uptimeS)} ago`,
   ].filter((fact) => fact !== false);
   return (
     <>

@@ -1,7 +1,8 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
+import { readableSize } from '../../core/text/readable-size.ts';
 import { DestructiveButton } from '../destructive-button.tsx';
-import { bytes, moment } from '../format.ts';
+import { moment } from '../format.ts';
 import { Form, Outcome, Text, takeFocus } from '../shared.tsx';
 import { withLineEnds, withPlainEnds } from '../text-diff.ts';
 import { useAction } from '../use-poll.ts';
@@ -53,7 +54,7 @@ export function ValueForm({
       {/* What is typed during the write would be lost with the form. */}
       <fieldset disabled={isBusy}>
         {value === undefined ? (
-          <p>{bytes(Math.floor((valueBase64.length * 3) / 4))} of binary data. Choose a file to replace it.</p>
+          <p>{readableSize(Math.floor((valueBase64.length * 3) / 4))} of binary data. Choose a file to replace it.</p>
         ) : (
           <textarea
             class="mono"

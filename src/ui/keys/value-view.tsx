@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
-import { bytes as size } from '../format.ts';
+import { readableSize } from '../../core/text/readable-size.ts';
 import { piecesOf } from '../text-diff.ts';
 import { bytesOf, fileName, hexLines, indented, type Version } from './value-text.ts';
 
@@ -38,7 +38,7 @@ export function ValueView({ name, version, others = [] }: ValueViewProps): VNode
             {one}
           </button>
         ))}
-        <small>{size(bytes.length)}</small>
+        <small>{readableSize(bytes.length)}</small>
         <Download name={name} version={version} />
       </div>
       {form === 'image' && <Picture bytes={bytes} contentType={contentType} />}
@@ -47,7 +47,7 @@ export function ValueView({ name, version, others = [] }: ValueViewProps): VNode
       {form === 'bytes' && (
         <>
           <pre class="hex">{hexLines(bytes.subarray(0, SHOWN_BYTES))}</pre>
-          {bytes.length > SHOWN_BYTES && <p class="soft">The first {size(SHOWN_BYTES)} are shown.</p>}
+          {bytes.length > SHOWN_BYTES && <p class="soft">The first {readableSize(SHOWN_BYTES)} are shown.</p>}
         </>
       )}
     </div>

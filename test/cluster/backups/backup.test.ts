@@ -61,7 +61,7 @@ afterAll(() => cluster.remove());
 it('copies a node that is written to, and brings it back from the copy', async () => {
   const { code, stdout, stderr } = await whileWriting(backup('n2'));
   expect({ code, stderr }).toEqual({ code: 0, stderr: expect.stringContaining('only the share of n2') });
-  expect(stdout.toString()).toMatch(/n2\.backup: \d+ objects of n2, [\d.]+ MB, verified\n$/);
+  expect(stdout.toString()).toMatch(/n2\.backup: \d+ objects of n2, [\d.]+[KM]iB, verified\n$/);
   expect(readdirSync(place('n2.backup'))).toEqual(['state']);
   await cluster.kill(['n2']);
   cluster.wipe('n2');

@@ -265,7 +265,7 @@ describe.skipIf(!hasBrowser)('the page', () => {
     await page.getByRole('alert').getByText('expected a size above 0').waitFor();
     await page.getByLabel('Quota, or empty').fill('2 MiB');
     await button('Set the quota').click();
-    await row.getByText(/% of 2\sMiB/).waitFor();
+    await row.getByText(/% of 2\.0MiB/).waitFor();
     expect(await properties()).toMatchObject({ quotaBytes: 2 << 20, ttl: '1d' });
 
     await page.getByLabel('Use fallbacks').selectOption('false');

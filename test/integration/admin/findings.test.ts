@@ -167,7 +167,7 @@ describe('one zone', () => {
     expect(api.health()).toMatchObject({
       status: 'degraded',
       summary: expect.stringMatching(
-        /^The disk of n2 is slow: reads and writes continue; a flush takes about 0\.3 s there/,
+        /^The disk of n2 is slow: reads and writes continue; a flush takes about (2[5-9]|3[0-4])\d ms there/,
       ),
     });
     expect(api.notReady()).toBeUndefined();
