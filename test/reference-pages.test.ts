@@ -25,19 +25,13 @@ it('docs/reference/metrics.md has every metric with its help text', async () => 
   registerNodeMetrics(registry, cluster.node('n1'), cluster.store('n1'), { lost: 0 });
   const metrics = registry.getMetricsAsArray().filter(({ name }) => name.startsWith('quorate_'));
   metrics.sort((one, other) => (one.name < other.name ? -1 : 1));
-  const tableOf = (areDeprecated: boolean): string =>
-    table(
-      ['metric', 'meaning'],
-      metrics
-        .filter(({ help }) => help.startsWith('Deprecated') === areDeprecated)
-        .map(({ name, help }) => [code(name), help]),
-    );
   await isPage('metrics', [
     '# Metrics',
     '`GET /metrics` returns these metrics. [Monitoring](../monitoring.md#metrics) has alerts for them. Those that end in `_total` are counters, which begin at 0 with each start. Metrics that begin with `process_` and `nodejs_` come from [prom-client](https://github.com/siimon/prom-client).',
-    tableOf(false),
-    '## Deprecated',
-    tableOf(true),
+    table(
+      ['metric', 'meaning'],
+      metrics.map(({ name, help }) => [code(name), help]),
+    ),
   ]);
 });
 

@@ -32,14 +32,8 @@ function metricsIn(registry: Registry) {
     registry,
     gauge,
     flag: (name: string, help: string, read: () => boolean | undefined) => gauge(name, help, () => (read() ? 1 : 0)),
-    /**
-     * The counter `NAME_total`, and the deprecated gauge `NAME` that earlier releases had. Both have the family name
-     * `NAME`, and some collectors keep only the first, so that is the gauge. A new count is only a `liveCounter`.
-     */
-    total(name: string, what: string, read: () => number): void {
-      gauge(name, `Deprecated: quorate_${name}_total as a gauge, counted since the start.`, read);
-      liveCounter(registry, `quorate_${name}_total`, `${what}.`, [], () => [[{}, read()]]);
-    },
+    total: (name: string, what: string, read: () => number) =>
+      liveCounter(registry, `quorate_${name}_total`, `${what}.`, [], () => [[{}, read()]]),
     duration: (name: string, help: string, readMs: () => number) =>
       liveDurations(registry, `quorate_${name}`, help, [], () => [[{}, readMs()]]),
   };
@@ -126,12 +120,8 @@ function rpcMetrics({ registry, gauge, total }: Metrics, { calls }: Node): void 
   );
 }
 
-function requestMetrics(
-  { gauge, total, duration }: Metrics,
-  { replicas, readRepairs, writes, hedge, hedges }: Node,
-): void {
+function requestMetrics({ total, duration }: Metrics, { replicas, readRepairs, writes, hedge, hedges }: Node): void {
   total('quota_rejections', "Writes rejected because of their bucket's quota", () => replicas.quotas.rejected);
-  gauge('writes_missed', 'Deprecated, and always 0: writes that needed a second write.', () => 0);
   total(
     'writes_unchecked',
     'Writes that had to read first, and went on without a majority of the owners',

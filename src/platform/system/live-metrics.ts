@@ -46,7 +46,7 @@ export function liveCounter(
   });
 }
 
-/** A duration as the gauge `NAME_seconds`, and as the deprecated `NAME_ms` that releases up to 0.6.0 had instead. */
+/** A duration as the gauge `NAME_seconds`. */
 export function liveDurations(
   registry: Registry,
   name: string,
@@ -55,5 +55,4 @@ export function liveDurations(
   readMs: () => readonly (readonly [labels: Labels, ms: number])[],
 ): void {
   liveGauges(registry, `${name}_seconds`, help, labelNames, () => readMs().map(([labels, ms]) => [labels, ms / 1000]));
-  liveGauges(registry, `${name}_ms`, `Deprecated: ${name}_seconds, in milliseconds.`, labelNames, readMs);
 }

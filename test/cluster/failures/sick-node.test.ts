@@ -46,7 +46,7 @@ it('all name a node that is paused most of the time, until that ends', async () 
     expect(await problemsAt('n1')).not.toContain('the disk of n2 is slow');
     const metrics = async (): Promise<string> => (await send(cluster.httpPort('n1'), '/metrics')).body.toString();
     await expect.poll(metrics).toMatch(/^quorate_findings [1-9]/m);
-    await expect.poll(metrics).toMatch(/^quorate_peer_round_trip_ms\{peer="n2"\} [1-9]/m);
+    await expect.poll(metrics).toMatch(/^quorate_peer_round_trip_seconds\{peer="n2"\} (?!0$|0\.000)/m);
   } finally {
     isSick = false;
     await stuttering;

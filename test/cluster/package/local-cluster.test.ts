@@ -73,9 +73,9 @@ describe('a local cluster of one node', () => {
       for (let i = 0; i < 20; i++) await put(cluster, `key-${i}`);
       const after = await settledMetrics(cluster.urls);
       const grown = (name: string) => metric(after, name) - metric(before, name);
-      expect(grown('store_flushes')).toBeGreaterThanOrEqual(20);
-      expect(grown('store_log_bytes')).toBeGreaterThan(20 * 'value'.length);
-      expect(grown('store_checkpoint_bytes')).toBeGreaterThan(0);
+      expect(grown('store_flushes_total')).toBeGreaterThanOrEqual(20);
+      expect(grown('store_log_bytes_total')).toBeGreaterThan(20 * 'value'.length);
+      expect(grown('store_checkpoint_bytes_total')).toBeGreaterThan(0);
       if (process.platform !== 'linux') return;
       expect(meter.used()).toSatisfy(({ cpuUs, writtenBytes }) => cpuUs >= 0 && writtenBytes >= 0);
       await cluster.kill();

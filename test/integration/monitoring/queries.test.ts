@@ -24,9 +24,9 @@ const scrape = async (): Promise<string> => (await http.request('GET', '/metrics
 describe.each(['deploy/prometheus-alerts.yaml', 'docs/grafana.json', 'docs/monitoring.md'])('%s', (path) => {
   const { text } = projectFile(path);
 
-  it('names only metrics that a node exports, and none that is deprecated', async () => {
+  it('names only metrics that a node exports', async () => {
     const exported = await scrape();
-    const current = [...exported.matchAll(/^# HELP (\S+) (?!Deprecated)/gm)].map(([, name]) => name);
+    const current = [...exported.matchAll(/^# HELP (\S+) /gm)].map(([, name]) => name);
     const named = text.match(/\b(quorate|process|nodejs)_\w+/g) ?? [];
     const isCurrent = (name: string): boolean =>
       current.includes(name) || exported.includes(`# TYPE ${name.replace(/_(bucket|sum|count)$/, '')} histogram`);

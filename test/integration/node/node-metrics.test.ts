@@ -4,7 +4,7 @@ import { registerNodeMetrics } from '../../../src/node/node-metrics.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { put } from '../../support/requests.ts';
 
-it('every metric in milliseconds is deprecated, and has a successor in seconds', async () => {
+it('durations are in seconds', async () => {
   const cluster = new InProcessCluster();
   await cluster.start();
   cluster.wallAheadMs.set('n1', 60_000);
@@ -13,14 +13,7 @@ it('every metric in milliseconds is deprecated, and has a successor in seconds',
   registerNodeMetrics(registry, cluster.node('n1'), cluster.store('n1'), { lost: 0 });
   const metrics = await registry.getMetricsAsJSON();
   const valuesOf = (name: string) => metrics.find((one) => one.name === name)?.values;
-  const deprecated = metrics.filter(({ name }) => name.endsWith('_ms'));
-  expect(deprecated).toHaveLength(6);
-  for (const { name, help, values } of deprecated) {
-    expect(help).toMatch(/^Deprecated/);
-    expect(valuesOf(name.replace(/ms$/, 'seconds'))).toEqual(
-      values.map((one) => ({ ...one, value: one.value / 1000 })),
-    );
-  }
+  expect(metrics.filter(({ name }) => name.endsWith('_ms'))).toEqual([]);
   expect(valuesOf('quorate_clock_lead_seconds')?.[0]?.value).toBeCloseTo(60, 0);
 });
 
@@ -38,23 +31,12 @@ it('a metric says how late new values expire after the time was set back', async
   expect(await delay()).toBe(0);
 });
 
-it('every count since the start is a counter, and its deprecated gauge has the same value', async () => {
+it('a count since the start is a counter, and no gauge shares its family name', async () => {
   const metrics = await metricsOfOneNode();
-  const gauges = metrics.filter(({ type }) => String(type) === 'gauge');
-  const counts = gauges.filter(({ help }) => /since the start/.test(help));
-  expect(counts.map(({ name }) => name)).toContain('quorate_rpc_timeouts');
-  for (const { name, help, values } of counts) {
-    expect(help).toMatch(/^Deprecated/);
-    expect(metrics.find((one) => one.name === `${name}_total`)).toMatchObject({ type: 'counter', values });
-  }
-  expect(metrics.find(({ name }) => name === 'quorate_log_lines_lost_total')?.values).toMatchObject([{ value: 3 }]);
-});
-
-it('only released gauges share the family name of a counter, and they come first', async () => {
-  const names = (await metricsOfOneNode()).map(({ name }) => name).filter((name) => name.startsWith('quorate_'));
-  const shared = names.filter((name) => names.includes(`${name}_total`));
-  expect(shared.filter((name) => names.indexOf(name) > names.indexOf(`${name}_total`))).toEqual([]);
-  expect(shared, 'a new count must be only a counter').toHaveLength(37);
+  const lost = metrics.find(({ name }) => name === 'quorate_log_lines_lost_total');
+  expect(lost).toMatchObject({ type: 'counter', values: [{ value: 3 }] });
+  const names = metrics.map(({ name }) => name).filter((name) => name.startsWith('quorate_'));
+  expect(names.filter((name) => names.includes(`${name}_total`))).toEqual([]);
 });
 
 async function metricsOfOneNode() {
