@@ -47,6 +47,9 @@ function sealed(...body: number[]): string {
   return Buffer.from([...body, ...Buffer.from(mac(key, Uint8Array.from(body)), 'latin1')]).toString('base64url');
 }
 
+/** One receipt, as contexts of old releases have it: its name, tag and dot. */
+const RECEIPTS_WITHOUT_TIMESTAMPS = [1, 1, 97, 0, 0, 0, 0, 1, 1, 1];
+
 /** Too many actors for one token, each with a base and an exception, the grants not in the actors' order. */
 const crowd = (count: number): DotSet =>
   Array.from({ length: count }, (_, i) => ({
@@ -181,13 +184,16 @@ describe('context token', () => {
   });
 
   it.each([
-    ['of another format', [2, 0]],
-    ['with bytes left over', [1, 0, 0]],
-    ['that is not canonical', [1, 1, 1, 1, 2, 1, 0]],
-    ['that ends early', [1, 1, 1]],
-    ['without a set', [1]],
+    ['of a later format', [3, 0, 0]],
+    ['of the format without a timestamp', [1, 0]],
+    ['with receipts in place of its facts', [2, 0, 0, ...RECEIPTS_WITHOUT_TIMESTAMPS]],
+    ['with receipts that have no timestamps', [2, 0, 0, 0, 0, 1, ...RECEIPTS_WITHOUT_TIMESTAMPS]],
+    ['with bytes left over', [2, 0, 0, 0]],
+    ['that is not canonical', [2, 0, 1, 1, 1, 2, 1, 0]],
+    ['that ends early', [2, 0, 1, 1]],
+    ['without a set', [2, 0]],
   ] satisfies [string, number[]][])('is refused with a body %s, though its MAC is right', (_, body) => {
-    expect(open(sealed(1, 0))).toEqual(EMPTY_DOTS);
+    expect(open(sealed(2, 0, 0))).toEqual(EMPTY_DOTS);
     expect(open(sealed(...body))).toBeUndefined();
   });
 
@@ -247,7 +253,7 @@ function actorsOf(count: number): DotSet {
 }
 
 function bodyOf(context: DotSet): Uint8Array {
-  const out = new ByteWriter().u8(1);
+  const out = new ByteWriter().u8(2).varint(0);
   writeDotSet(out, context);
   return out.copy();
 }

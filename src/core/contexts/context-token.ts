@@ -4,11 +4,11 @@
  * `base64url( format, timestamp, dot set, facts, 16 bytes of MAC )`, at most 4,096 characters. The timestamp is not
  * below that of any write that the context covers (rule causal-timestamps). The facts are receipts (rule
  * idempotent-retries) and states of sums (rule crdt-counts-once), if there are any: the next write may be coordinated
- * by an owner that has yet to get them, or has later ones. Tokens of release 0.1.0 have neither. The MAC is over all
- * that comes before it, under the cluster's secret, bound to bucket and key: a token of another key, or a damaged one,
- * must not erase anything (rule signed-contexts). A context over the limit is narrowed: receipts go first, then the
- * oldest sums, exceptions that are not siblings', and whole actors and floors from the oldest incarnation up. Covering
- * less is always safe; it can only leave siblings, and sums that have grown.
+ * by an owner that has yet to get them, or has later ones. The MAC is over all that comes before it, under the
+ * cluster's secret, bound to bucket and key: a token of another key, or a damaged one, must not erase anything (rule
+ * signed-contexts). A context over the limit is narrowed: receipts go first, then the oldest sums, exceptions that are
+ * not siblings', and whole actors and floors from the oldest incarnation up. Covering less is always safe; it can only
+ * leave siblings, and sums that have grown.
  */
 
 import { ByteReader, ByteWriter, DecodeError, tryDecode } from '../bytes.ts';
@@ -36,8 +36,6 @@ export const TOKEN_MAC_BYTES = 16;
 export const GAPS_MAX = 16;
 
 const FORMAT = 2;
-/** Legacy: release 0.1.0, without a timestamp. It can go once tokens of that release need not be accepted. */
-const FORMAT_1 = 1;
 /** Four characters carry three bytes. */
 const BODY_BYTES_MAX = (TOKEN_CHARACTERS_MAX / 4) * 3 - TOKEN_MAC_BYTES;
 
@@ -102,7 +100,7 @@ export interface OpenedContext extends ContextFacts {
   readonly timestamp: Timestamp;
 }
 
-/** Verifies and decodes a token. Undefined if this cluster did not create it for this key. */
+/** Verifies and decodes a token. Undefined if this cluster did not create it for this key, or in another form. */
 export function openContext(key: ObjectKey, token: string, macOf: TokenMac): OpenedContext | undefined {
   if (token.length > TOKEN_CHARACTERS_MAX || !/^[A-Za-z0-9_-]+$/.test(token)) return undefined;
   const bytes = Buffer.from(token, 'base64url');
@@ -119,11 +117,10 @@ function encodeBody(context: DotSet, timestamp: Timestamp, facts = NO_FACTS): vo
 
 function decodeBody(body: Uint8Array): OpenedContext {
   const source = new ByteReader(body);
-  const format = source.u8();
-  if (format !== FORMAT && format !== FORMAT_1) throw new DecodeError('a token of another format');
-  const timestamp = format === FORMAT_1 ? NO_TIMESTAMP : (source.varint() as Timestamp);
+  if (source.u8() !== FORMAT) throw new DecodeError('a token of another format');
+  const timestamp = source.varint() as Timestamp;
   const context = readDotSet(source);
-  const facts = format === FORMAT_1 || source.remaining === 0 ? NO_FACTS : readFacts(source);
+  const facts = source.remaining === 0 ? NO_FACTS : readFacts(source);
   source.end();
   return { context, timestamp, ...facts };
 }

@@ -15,7 +15,7 @@ import { EncodedReceipt } from './receipt.ts';
 export const TIMESTAMPS = '\0fences ';
 export const RADIX = 36;
 
-/** Before 0.4.0, other versions and contexts had this form too. Errors: DecodeError, also if there are none. */
+/** Before 0.4.0, other versions had this form too. Errors: DecodeError, also if there are none. */
 export function readLegacyReceipts(source: ByteReader): readonly EncodedReceipt[] {
   if (source.peekVarint() === 0) throw new DecodeError('0 receipts');
   return readList(source, () =>

@@ -130,7 +130,8 @@ export class ChangeFeeds {
     if (since === 'beginning') return this.stepOf(bucket, [], all(NEW_SNAPSHOT));
     const clocks = openFeedCursor(bucket, since, this.deps.tokenMac(view));
     if (clocks?.length !== partitionCount) {
-      const detail = 'since: expected `now`, `beginning`, or a cursor from a feed of this bucket';
+      const detail =
+        'since: expected `now`, `beginning`, or a cursor from a feed of this bucket. If it is of an old release, start from `beginning`';
       throw new StoreError('bad-parameter', detail, { field: 'since' });
     }
     const positions = clocks.map((clock): FeedPosition => (clock === undefined ? NEW_SNAPSHOT : { kind: 'at', clock }));

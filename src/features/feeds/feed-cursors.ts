@@ -1,15 +1,13 @@
-/** The cursors of change feeds: the reader's causal clock of each partition, in one of three encodings. */
+/** The cursors of change feeds: the reader's causal clock of each partition, in one of two encodings. */
 
 import { ByteReader, ByteWriter, tryDecode } from '../../core/bytes.ts';
 import { readActor, writeActor } from '../../core/causality/dot.ts';
-import { type ActorDots, readDotSet } from '../../core/causality/dot-set.ts';
+import type { ActorDots } from '../../core/causality/dot-set.ts';
 import { ALL_COUNTERS, isAll, type Runs, readRuns, writeRuns } from '../../core/causality/runs.ts';
 import type { TokenMac } from '../../core/contexts/context-token.ts';
 import { seal, unseal } from '../listings/cursors.ts';
 import { type Clocks, readCompressed, runsByActor, writeCompressed } from './compressed-clocks.ts';
 
-/** Legacy: the kind of feed cursors of release 0.3.0. It can go once stored cursors of that release may be rejected. */
-const FEED_BY_PARTITION = 0x46;
 /**
  * The kind of short feed cursors. Most partitions have the same actors, so each actor is stored once, with its
  * counters in all partitions. This takes a third of the length. Browsers send the cursor in a header, and proxies limit
@@ -33,7 +31,6 @@ const UNCOMPRESSED_BYTES_MAX = 3000;
 const FEED_READERS = [
   [FEED_BY_ACTOR, readByActor],
   [FEED_COMPRESSED, readCompressed],
-  [FEED_BY_PARTITION, readByPartition],
 ] as const;
 
 export function sealFeedCursor(bucket: string, clocks: Clocks, macOf: TokenMac): string {
@@ -55,10 +52,6 @@ export function openFeedCursor(bucket: string, cursor: string, macOf: TokenMac):
     if (body !== undefined) return tryDecode(() => read(new ByteReader(body.subarray(1))));
   }
   return undefined;
-}
-
-function readByPartition(source: ByteReader): Clocks {
-  return Array.from({ length: source.varint() }, () => (source.u8() === 0 ? undefined : readDotSet(source)));
 }
 
 function writeByActor(out: ByteWriter, clocks: Clocks): void {

@@ -36,6 +36,8 @@ interface Facts {
   }[];
 }
 
+const LAST_WITH_OLD_CURSORS = '0.3.0';
+
 function factsIn(file: string): Facts {
   const all = existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : factsOf010();
   const having = (name: string) => all.filter((fact: object) => name in fact);
@@ -68,7 +70,7 @@ function found(fact: Read, answer: Answer): Read {
   return Object.fromEntries(Object.keys(fact).map((name) => [name, facts[name as keyof Read]])) as unknown as Read;
 }
 
-describe.each(releasedData())('data folders of %s', (_, file) => {
+describe.each(releasedData())('data folders of %s', (release, file) => {
   let cluster: RealCluster;
   let facts: Facts;
   beforeAll(async () => {
@@ -126,8 +128,13 @@ describe.each(releasedData())('data folders of %s', (_, file) => {
     client.destroy();
   });
 
-  it('tell what has changed since a cursor that a program has kept', async () => {
+  it('tell what has changed since a cursor that a program has kept, unless it has an old form', async () => {
     for (const { cursor, keys, gone } of facts.feeds) {
+      if (release === LAST_WITH_OLD_CURSORS) {
+        const refusal = await send(cluster.httpPort('n3'), `/v1/changes/plain?since=${cursor}`);
+        expect([refusal.status, jsonOf(refusal)]).toMatchObject([400, { code: 'bad-parameter', field: 'since' }]);
+        continue;
+      }
       const left = keys.filter((key) => !gone.includes(key));
       const present = new Set<string>();
       for await (const event of new QuorateClient([cluster.url('n3')]).changes('plain', { since: cursor })) {

@@ -32,9 +32,8 @@ it('the cursor of 256 partitions passes through a proxy as a header, and is the 
   expect(openFeedCursor('other', cursor, macOf)).toBeUndefined();
 });
 
-it('a cursor that release 0.3.0 gave out still says where its reader is', () => {
-  const clocks = [[...floor(1, 3), { actor: actor(2, 5), runs: [1, 7, 9, 9] }], undefined, []];
-  expect(openFeedCursor('b', 'RgMBAgEDAAIFBQYCAAABAN43oP6_xMgOJerIAXlsPlU', macOf)).toEqual(clocks);
+it('a cursor that release 0.3.0 gave out is refused, although its MAC is right', () => {
+  expect(openFeedCursor('b', 'RgMBAgEDAAIFBQYCAAABAN43oP6_xMgOJerIAXlsPlU', macOf)).toBeUndefined();
 });
 
 it('any clocks come back as they were', () => {

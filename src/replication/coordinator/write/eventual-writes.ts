@@ -230,7 +230,8 @@ function openToken(deps: EventualDeps, view: MembershipView, key: ObjectKey, tok
     deps.hlc.observe(opened.timestamp);
     return opened;
   }
-  const detail = 'Causal-Context: expected an unchanged token that this cluster issued for this key';
+  const detail =
+    'Causal-Context: expected an unchanged token that this cluster issued for this key. If it is of an old release, read the key again';
   throw new StoreError('bad-context', detail, { field: 'Causal-Context' });
 }
 

@@ -14,7 +14,6 @@ import type { Partition } from '../../../core/ids.ts';
 import { lastTimestamp, visible } from '../../../core/reduction/reduction.ts';
 import { hasCrdtEntries } from '../../../core/versions/encoded-version.ts';
 import { LWW_FOREVER } from '../../../core/versions/kind.ts';
-import { withTimestamp } from '../../../core/versions/legacy-receipts.ts';
 import { EncodedReceipt, NO_RECEIPTS } from '../../../core/versions/receipt.ts';
 import { valuesIn } from '../../../core/versions/sibling-stats.ts';
 import { encodeVersion, headOf, NO_CONTENT, timestampOf } from '../../../core/versions/version.ts';
@@ -98,7 +97,7 @@ export class NewVersions {
     const replaced = before.siblings.filter(
       (one) => hasDot(covered, one.dot) || (isLww && headOf(one.version).isTombstone),
     );
-    const all = inheritedReceipts(write, replaced, covered, timestamp);
+    const all = inheritedReceipts(write, replaced, covered);
     // A sibling that stays may be another copy of a put that the client has read. Only the receipt makes it lose.
     const mayDrop = owned !== undefined && replaced.length === before.siblings.length;
     const inherited = mayDrop && withoutSpent !== undefined ? withoutSpent(owned, all) : all;
@@ -180,12 +179,8 @@ function inheritedReceipts(
   { receipts }: ClientWrite,
   replaced: readonly Sibling[],
   covered: DotSet,
-  timestamp: Timestamp,
 ): readonly EncodedReceipt[] {
-  // Legacy: older contexts have receipts without timestamps. This can go with those in `readFacts`.
-  const seen = receipts
-    ?.filter((one) => hasDot(covered, one.dot))
-    .map((one) => (one.hasTimestamp ? one : withTimestamp(one, timestamp)));
+  const seen = receipts?.filter((one) => hasDot(covered, one.dot));
   return receiptsOf(replaced, seen);
 }
 
