@@ -159,8 +159,8 @@ export interface ClusterView {
     /** Null for a node that waits for admission. */
     readonly number: number | null;
     readonly zone: string;
-    /** Nodes with the same value share a machine. Absent from older nodes. */
-    readonly machine?: string;
+    /** Nodes with the same value share a machine. */
+    readonly machine: string;
     readonly weight: number;
     /** Empty for a member of a restored cluster that has not started yet, unless `cluster.yaml` has its address. */
     readonly host: string;
@@ -263,14 +263,14 @@ export interface PlanView {
     readonly bytes: number | null;
   }[];
   readonly bytes: number;
-  /** For each member that fetches replicas. Absent from older nodes. */
-  readonly space?: Readonly<Record<string, PlanSpace>>;
+  /** For each member that fetches replicas. */
+  readonly space: Readonly<Record<string, PlanSpace>>;
   readonly balance: Readonly<Record<string, BeforeAndAfter<Holding>>>;
   readonly zones: Readonly<Record<string, BeforeAndAfter<Holding>>>;
   /** The minimum number of zones over which a partition's replicas are spread. */
   readonly spread: BeforeAndAfter<number>;
-  /** The minimum number of machines that a partition's replicas span. Absent from older nodes. */
-  readonly machines?: BeforeAndAfter<number>;
+  /** The minimum number of machines that a partition's replicas span. */
+  readonly machines: BeforeAndAfter<number>;
   readonly warnings: readonly PlanWarning[];
 }
 

@@ -49,8 +49,8 @@ export interface RequestsView extends Omit<RequestsInHour, 'fromMs'> {
     /** Absent in linearizable buckets. */
     readonly explain?: ReadExplanation | WriteExplanation;
   }[];
-  /** As `slow`, for pages of listings and for batches. Absent if the node runs an older release. */
-  readonly slowBulk?: readonly {
+  /** As `slow`, for pages of listings and for batches. */
+  readonly slowBulk: readonly {
     readonly at: string;
     readonly kind: 'listing' | 'batch';
     readonly bucket: string;
@@ -63,11 +63,8 @@ export interface RequestsView extends Omit<RequestsInHour, 'fromMs'> {
     /** `ok`, `incomplete` for a partial page, or an error code: for a batch, that of its first failed item. */
     readonly outcome: string;
   }[];
-  /**
-   * At most 50, the most throttled first. Entries with a request in the last minute precede all others. Absent if the
-   * node runs an older release.
-   */
-  readonly throttled?: readonly ThrottledFlow[];
+  /** At most 50, the most throttled first. Entries with a request in the last minute precede all others. */
+  readonly throttled: readonly ThrottledFlow[];
 }
 
 /** Only the current step has a histogram. The next request or reader after its end reduces it to quantiles. */

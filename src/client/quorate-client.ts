@@ -509,12 +509,9 @@ export class QuorateClient extends ClusterAdmin {
   }
 
   private async partitionsToScan(bucket: string, options: ScanOptions): Promise<number> {
-    return listedPartitionKey(bucket, options) === undefined ? this.partitionCount(bucket) : 1;
-  }
-
-  private async partitionCount(bucket: string, signal?: AbortSignal): Promise<number> {
+    if (listedPartitionKey(bucket, options) !== undefined) return 1;
     // Unlike `cluster()`, this goes on to the members if the given nodes have failed.
-    const response = await this.calls.send({ method: 'GET', path: '/v1/cluster', use: { bucket }, signal });
+    const response = await this.calls.send({ method: 'GET', path: '/v1/cluster', use: { bucket } });
     if (response.status !== 200) throw problemOf(response);
     return documentOf<ClusterView>(response, 'partitions').partitions;
   }
@@ -565,11 +562,7 @@ export class QuorateClient extends ClusterAdmin {
     const { since, signal, ...query } = options;
     const target = `${bucketPath(bucket, 'changes')}${queryString(query)}`;
     const feed = { bucket, target, since: since ?? 'now', signal };
-    return startFeed(
-      feed,
-      (from) => changeFeed(from, this.order, this.credentials),
-      (until) => this.partitionCount(bucket, until),
-    );
+    return startFeed(feed, (from) => changeFeed(from, this.order, this.credentials));
   }
 
   /** The properties of a bucket, and its deletion. Errors: `bad-bucket`. */

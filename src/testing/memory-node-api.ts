@@ -213,7 +213,7 @@ export class MemoryNodeApi implements admin.NodeApi, api.KeyApi {
       n: 3,
       partitions: 1,
       settings: this.settings,
-      members: [{ ...member, state: 'active', seenAs: 'up' }],
+      members: [{ ...member, machine: member.host, state: 'active', seenAs: 'up' }],
       staged: [],
       problems: [],
     };

@@ -9,6 +9,7 @@ const processes = (id: string, count: number, more: Partial<Member> = {}): reado
   Array.from({ length: count }, (_, index) => ({
     ...{ id: nodeId(index === 0 ? id : `${id}.${index + 1}`), number: index + 1, zone: 'default', weight: 1 },
     ...{ host: `${id}.example`, http: 8082 + index, rpc: 9081 + index, state: 'active', seenAs: 'up' },
+    machine: `${id}.example`,
     ...more,
   }));
 

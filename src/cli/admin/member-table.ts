@@ -10,16 +10,14 @@ type Member = ClusterView['members'][number];
 export function memberTable(seen: readonly Member[]): string {
   const members = seen.map((member) => ({ ...member, ...member.internal }));
   const announces = members.some(({ announced }) => announced !== undefined);
-  const namesMachines = members.some(({ host, machine }) => {
-    return machine !== undefined && host !== '' && machine !== canonicalHost(host);
-  });
+  const namesMachines = members.some(({ host, machine }) => host !== '' && machine !== canonicalHost(host));
   const groups = byEntry(members).flatMap(inSameState);
   const hasProcesses = groups.some(({ length }) => length > 1);
   const rows = groups.flatMap((nodes) => {
     const [first] = nodes;
     if (first === undefined) return [];
     const { id, number, zone, machine, weight = 1, host, state, seenAs } = first;
-    const location = namesMachines ? [zone, machine ?? '-'] : [zone];
+    const location = namesMachines ? [zone, machine] : [zone];
     const ports = [span(nodes.map(({ http }) => http)), span(nodes.map(({ rpc }) => rpc))];
     const announced = announces ? [announcedAddress(nodes)] : [];
     const count = hasProcesses ? [nodes.length] : [];

@@ -20,14 +20,14 @@ const replicaCount = (count: number): string => `${count} ${count === 1 ? 'copy'
 
 export function describePlan(plan: PlanView): string {
   const { balance, zones, spread, machines, moves } = plan;
-  const domains = [inGroups('in', spread, 'zone'), ...(machines ? [inGroups('on', machines, 'machine')] : [])];
+  const domains = [inGroups('in', spread, 'zone'), inGroups('on', machines, 'machine')];
   const parts = [
     headlineOf(plan),
     table([['MEMBER', 'PARTITIONS', 'SHARE'], ...holdings(balance)]),
     table([['ZONE', 'PARTITIONS', 'SHARE'], ...holdings(zones)]),
     `every partition has copies ${domains.join(', and ')}\n`,
   ];
-  const space = Object.entries(plan.space ?? {}).map(([id, { neededBytes, availableBytes }]) => [
+  const space = Object.entries(plan.space).map(([id, { neededBytes, availableBytes }]) => [
     id,
     readableSize(neededBytes),
     availableBytes === null ? '?' : readableSize(availableBytes),

@@ -216,21 +216,6 @@ describe('loaded', () => {
     expect(await keysWhenLoaded(first, second)).toEqual(['a', 'b']);
   });
 
-  it('counts the parts if a node of release 0.11.0 continues the feed', async () => {
-    const part = (at: number, key: string) => [{ reset: at }, change(key, at), { complete: at }];
-    const first = await aNode(feed([...part(0, 'a'), { cursor: 'c1', loaded: false }]), 'cut');
-    const lines = [
-      { cursor: 'c1' },
-      ...part(0, 'a'),
-      ...part(1, 'b'),
-      { cursor: 'c2' },
-      ...part(2, 'c'),
-      { cursor: 'c3' },
-    ];
-    const old = await aNode(feed(lines, true), { status: 200, body: '{"partitions":3}' });
-    expect(await keysWhenLoaded(first, old)).toEqual(['a', 'a', 'b', 'c']);
-  });
-
   it('rejects with the error of the feed', async () => {
     const changes = clientOf(await aNode(problem(403, 'forbidden', 'Refused', 'why'))).changes('b', BEGINNING);
     await expect(changes.next()).rejects.toMatchObject({ code: 'forbidden' });

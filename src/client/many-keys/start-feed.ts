@@ -21,13 +21,9 @@ export interface ChangeFeed extends AsyncGenerator<FeedEvent, void> {
 type Events = AsyncGenerator<FeedEvent, void>;
 
 /** Turns `now` into a cursor immediately. That connection is closed, since the program may never iterate. */
-export function startFeed(
-  feed: Feed,
-  follow: (feed: Feed) => Events,
-  countParts: (signal: AbortSignal) => Promise<number>,
-): ChangeFeed {
+export function startFeed(feed: Feed, follow: (feed: Feed) => Events): ChangeFeed {
   const fetching = new AbortController();
-  const loading = new FeedLoading(feed, countParts);
+  const loading = new FeedLoading(feed);
   let { since } = feed;
   async function fixStart(): Promise<void> {
     const forget = whenAborted(feed.signal, () => fetching.abort());

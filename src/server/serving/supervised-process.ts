@@ -31,9 +31,9 @@ export type ProcessMessage =
 export type SupervisorMessage =
   /**
    * Carries the socket, unless the client has closed it meanwhile. `opened`: the earliest time at which the client may
-   * have opened it. A duration would miss the message's own wait. A supervisor of 0.10.0 does not send it.
+   * have opened it. A duration would miss the message's own wait.
    */
-  | { readonly kind: 'connection'; readonly number: number; readonly opened?: MachineTime }
+  | { readonly kind: 'connection'; readonly number: number; readonly opened: MachineTime }
   /** Whether any process of the machine passes `/readyz`, and whether any passes `/readyz?quorum=true`. */
   | { readonly kind: 'machine'; readonly isReady: boolean; readonly hasQuorum: boolean }
   /** Requests `own-metrics`. */
@@ -51,7 +51,7 @@ export interface MachineProcessDeps {
   readonly metrics: Registry;
   readonly channel: Channel;
   readonly clock: Clock;
-  readonly serve: (socket: Socket, openedMs: number | undefined) => void;
+  readonly serve: (socket: Socket, openedMs: number) => void;
   readonly isReady: () => boolean;
   readonly hasQuorum: () => boolean;
   readonly isFull: () => boolean;
@@ -145,7 +145,7 @@ export class SupervisedProcess {
     }
   }
 
-  private take(number: number, opened: MachineTime | undefined, socket: Socket | undefined): void {
+  private take(number: number, opened: MachineTime, socket: Socket | undefined): void {
     // Nothing has been read from it, and the supervisor still has a handle to it.
     if (this.isClosed) return void socket?.destroy();
     // Sent before anything is read: the supervisor passes unconfirmed connections to another process.
@@ -155,7 +155,7 @@ export class SupervisedProcess {
     socket.once('close', () => this.open--);
     // As Node does for HTTP servers: clients may half-close the connection after the last request.
     socket.allowHalfOpen = true;
-    this.deps.serve(socket, opened && fromMachineTime(this.deps.clock, opened));
+    this.deps.serve(socket, fromMachineTime(this.deps.clock, opened));
   }
 
   private async reportMetrics(request: number): Promise<void> {

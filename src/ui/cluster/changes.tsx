@@ -93,7 +93,7 @@ interface PlanProps {
 
 function Plan({ plan, action, run }: PlanProps): VNode {
   const [isLossAccepted, setLossAccepted] = useState(false);
-  const { epoch, changes, moves, balance, spread, machines = spread, warnings } = plan;
+  const { epoch, changes, moves, balance, spread, machines, warnings } = plan;
   const isEmpty = changes.length + moves.length === 0;
   const fetched = moves.reduce((sum, { to }) => sum + to.length, 0);
   const costsQuorum = warnings.some(({ code }) => code === 'quorum-loss');

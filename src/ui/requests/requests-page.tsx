@@ -19,7 +19,7 @@ const EVERY_MS = 5000;
 export function RequestsPage(): VNode {
   const { data, error } = usePoll<RequestsView>('/v1/cluster/requests', EVERY_MS);
   if (data === undefined) return <Missing error={error} />;
-  const { stepS, from, reads, writes, slow, slowBulk = [], throttled = [], node } = data;
+  const { stepS, from, reads, writes, slow, slowBulk, throttled, node } = data;
   const fromS = Date.parse(from) / 1000;
   const times = reads.count.map((_, i) => fromS + i * stepS);
   const kinds = [
@@ -176,7 +176,7 @@ function optionsFor(element: Element, unit: string, lines: readonly Line[]): uPl
   };
 }
 
-type SlowRequest = NonNullable<RequestsView['slow' | 'slowBulk']>[number];
+type SlowRequest = RequestsView['slow' | 'slowBulk'][number];
 
 function SlowRequests({ requests }: { readonly requests: readonly SlowRequest[] }): VNode {
   const stops = useOneStop<HTMLDivElement>();

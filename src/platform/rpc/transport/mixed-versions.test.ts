@@ -2,16 +2,14 @@
  * Nodes of different releases, on real sockets: this one, the ones before and after it, and those that are too old for
  * it.
  */
-import { connect, createServer, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import { memoryLogger, until } from '../../../../test/support/rpc-ports.ts';
 import { freePort, HOST, peersAt, silent, tcpTransport } from '../../../../test/support/tcp-cluster.ts';
-import { ByteReader, ByteWriter } from '../../../core/bytes.ts';
 import { nodeId } from '../../../core/ids.ts';
 import type { TransportReceiver } from '../../contracts/ports.ts';
-import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '../protocol.ts';
-import { encodeFrame, FrameReader } from './frame.ts';
+import { PROTOCOL_VERSION } from '../protocol.ts';
 import {
   checkHello,
   checkReply,
@@ -31,11 +29,6 @@ const LATER: OwnVersions = { least: PROTOCOL_VERSION + 1, latest: PROTOCOL_VERSI
 /** Release 0.13.0. */
 const BEFORE: OwnVersions = { least: 23, latest: 24, release: '0.12.0' };
 const TOO_OLD: OwnVersions = { least: 22, latest: 23, release: '0.11.0' };
-const OWN_RANGE = `${PROTOCOL_VERSION_MIN} to ${PROTOCOL_VERSION}`;
-const MAGIC = 0x54_52_51_ab;
-const VERSION_OF_0_1 = 8;
-/** The beginning of every handshake message of release 0.1.0. */
-const begin = () => new ByteWriter().u32(MAGIC).varint(VERSION_OF_0_1);
 
 const started: TcpTransport[] = [];
 const sockets: Socket[] = [];
@@ -145,45 +138,4 @@ describe('this release and the ones before and after it', () => {
       expect(a.logger.lines.at(-1)?.fields.reason).toBe(reason);
     },
   );
-});
-
-describe('release 0.1.0', () => {
-  it('is refused with a reason that it can read', async () => {
-    const port = await freePort();
-    const a = await start('a', port, OWN_VERSIONS);
-    a.transport.setPeers(peersAt({ b: await freePort() }));
-    const socket = connect({ host: HOST, port });
-    sockets.push(socket);
-    let reply: Buffer | undefined;
-    const reader = new FrameReader(1000, (frame) => {
-      reply = frame;
-    });
-    socket.on('data', (chunk) => reader.push(chunk));
-    const hello = begin().string('test').string('b').string('a').raw(new Uint8Array(16)).copy();
-    socket.write(encodeFrame(hello));
-    await until(() => reply !== undefined);
-    const said = new ByteReader(reply ?? Buffer.of());
-    expect([said.u32(), said.varint(), said.u8()]).toEqual([MAGIC, PROTOCOL_VERSION, 0]);
-    const dialer = 'the connecting node';
-    expect(said.string()).toBe(
-      `a speaks protocol version ${OWN_RANGE}, and ${dialer} ${VERSION_OF_0_1}: upgrade ${dialer} to release 0.13.0 first`,
-    );
-  });
-
-  it('refuses this one, which says why in its own words', async () => {
-    const rejection = begin().u8(0).string(`protocol version ${PROTOCOL_VERSION} is not supported: b speaks 8`).copy();
-    const old = createServer((socket) => {
-      sockets.push(socket);
-      socket.end(encodeFrame(rejection));
-    });
-    await new Promise<void>((resolve) => old.listen(0, HOST, resolve));
-    const listening = old.address();
-    const port = listening !== null && typeof listening === 'object' ? listening.port : 0;
-    const a = await start('a', await freePort(), OWN_VERSIONS);
-    a.transport.setPeers(peersAt({ b: port }));
-    await until(() => a.seen.lost.length > 0);
-    const reason = `a speaks protocol version ${OWN_RANGE}, and b ${VERSION_OF_0_1}: upgrade b to release 0.13.0 first`;
-    expect(a.seen.lost).toEqual([`refused: ${reason}`]);
-    old.close();
-  });
 });

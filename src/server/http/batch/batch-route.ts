@@ -39,7 +39,7 @@ const SMALL_BATCH_ITEMS = 128;
 interface Format {
   readonly type: string;
   read(body: Buffer, valuesMax: number): readonly unknown[];
-  write(outcomes: readonly ItemOutcome[], headers: RequestHeaders): Buffer;
+  write(outcomes: readonly ItemOutcome[]): Buffer;
 }
 
 const JSON_FORMAT: Format = {
@@ -125,7 +125,7 @@ async function serveBatch(runner: BatchRunner, format: Format): Promise<void> {
   const headers = [...http.newHeaders(), ...ofBucket, 'Content-Type', format.type];
   const epoch = epochOf(outcomes);
   if (epoch > 0) headers.push('Quorate-Epoch', String(epoch));
-  sendBytes(ctx, 200, headers, format.write(outcomes, ctx.headers));
+  sendBytes(ctx, 200, headers, format.write(outcomes));
 }
 
 /**

@@ -13,7 +13,7 @@ import { permissionOf } from '../data/key-requests.ts';
 import type { HttpContext } from '../http-context.ts';
 import type { batchParameters } from '../request/query-parameters.ts';
 import type { RequestContext } from '../request/request-context.ts';
-import { ageOf, type RequestHeaders, traceparentOf } from '../request/request-headers.ts';
+import { ageOf, traceparentOf } from '../request/request-headers.ts';
 import { writeCondition } from '../request/write-condition.ts';
 import { outcomeOf } from '../request-runner.ts';
 import { asStoreError } from '../response/error-response.ts';
@@ -223,10 +223,8 @@ export function batchJson(outcomes: readonly ItemOutcome[]): Buffer {
 }
 
 /** Fencing tokens exceed 32 bits, so msgpackr writes them as floats unless they are BigInts. */
-export function batchMessagePack(outcomes: readonly ItemOutcome[], { userAgent }: RequestHeaders): Buffer {
+export function batchMessagePack(outcomes: readonly ItemOutcome[]): Buffer {
   const items = outcomes.map((outcome) => itemResponse(outcome, binaryValue));
-  // Legacy: the client of 0.3.0 sends no `User-Agent`, and reads only floats. Remove when it is no longer supported.
-  if (userAgent === undefined) return packDocument({ items });
   return packDocument({
     items: items.map((item) => ('fence' in item ? { ...item, fence: BigInt(Number(item.fence)) } : item)),
   });

@@ -91,7 +91,7 @@ const MEMBER = objectOf<ClusterView['members'][number]>()('Member', {
   id: text,
   number: int.nullable(),
   zone: text,
-  machine: text.optional(),
+  machine: text,
   weight: number,
   host: text,
   http: int,
@@ -196,11 +196,11 @@ export const PLAN = objectOf<PlanView>()('PlanView', {
   changes: STAGED_CHANGES,
   moves: z.array(z.object({ partition: int, from: texts, to: texts, bytes: number.nullable() })),
   bytes: number,
-  space: z.record(text, z.object({ neededBytes: number, availableBytes: number.nullable() })).optional(),
+  space: z.record(text, z.object({ neededBytes: number, availableBytes: number.nullable() })),
   balance: z.record(text, beforeAndAfter(HOLDING)),
   zones: z.record(text, beforeAndAfter(HOLDING)),
   spread: beforeAndAfter(int),
-  machines: beforeAndAfter(int).optional(),
+  machines: beforeAndAfter(int),
   warnings: z.array(PLAN_WARNING),
 });
 
@@ -282,20 +282,18 @@ export const REQUESTS = objectOf<RequestsView>()('RequestsView', {
       explain: EXPLANATION.optional(),
     }),
   ),
-  slowBulk: z
-    .array(
-      z.object({
-        at: time,
-        kind: z.enum(['listing', 'batch']),
-        bucket: text,
-        prefix: text.optional(),
-        items: int,
-        ms: number,
-        outcome: text,
-      }),
-    )
-    .optional(),
-  throttled: z.array(THROTTLED_FLOW).optional(),
+  slowBulk: z.array(
+    z.object({
+      at: time,
+      kind: z.enum(['listing', 'batch']),
+      bucket: text,
+      prefix: text.optional(),
+      items: int,
+      ms: number,
+      outcome: text,
+    }),
+  ),
+  throttled: z.array(THROTTLED_FLOW),
 });
 
 export const SYNC = objectOf<SyncView>()('SyncView', {
