@@ -61,12 +61,27 @@ const name = (i: number) => key(`k${String(i).padStart(4, '0')}`);
 let state: CountedTable;
 let test: TestStore;
 
+it('a tombstone that an earlier release has stored among the values is read, and moves when it is written', async () => {
+  const siblings = [{ dot: dot(1), version: versionOf('', { isTombstone: true }) }];
+  const tombstone = Buffer.from(encodeContainer({ siblings, context: EMPTY_DOTS }));
+  const earlier = await filled();
+  const entry = new CheckedTable(earlier.state, checksum32).entry(objectStateKey(p1, key('a3')), tombstone);
+  await earlier.state.write([entry]);
+  const world = await reopened(earlier);
+  expect(Buffer.from(world.store.read(p1, key('a3')) ?? [])).toEqual(tombstone);
+  world.store.apply(p1, key('a3'), tombstone, []);
+  await checkpointed(world.store, world.clock);
+  const { store, state: table } = await reopened(world);
+  expect(table.get(objectStateKey(p1, key('a3')))).toBeUndefined();
+  expect(Buffer.from(store.read(p1, key('a3')) ?? [])).toEqual(tombstone);
+  expect([store.scan(p1, undefined, 20).length, store.lostKeys.detected]).toEqual([10, 0]);
+});
+
 it('a scan that stops early leaves no cursor open, also among tombstones', async () => {
   const table = new CountedTable();
   const { store, clock } = await openTestStore({ state: table });
   const siblings = [{ dot: dot(1), version: versionOf('', { isTombstone: true }) }];
   const tombstone = encodeContainer({ siblings, context: EMPTY_DOTS });
-  store.keepTombstonesApart();
   for (let i = 0; i < 6; i++) store.apply(p1, name(i), i % 2 === 0 ? bytes('value') : tombstone, []);
   await checkpointed(store, clock);
   for (let limit = 1; limit <= 6; limit++) {
@@ -133,7 +148,6 @@ describe('a key without a mark', () => {
 
   async function stored(table = new CountedTable()): Promise<TestStore> {
     const world = await openTestStore({ state: table });
-    world.store.keepTombstonesApart();
     for (const [one, object] of OBJECTS) world.store.apply(p1, one, object, []);
     world.store.apply(p1, key('removed'), bytes('3'), []);
     await checkpointed(world.store, world.clock);
@@ -185,7 +199,6 @@ describe('a key without a mark', () => {
 
   it('is none of the stored ones at any step of a checkpoint that turns values into tombstones and back', async () => {
     const { store, clock } = await openTestStore({ limits: SMALL_LIMITS });
-    store.keepTombstonesApart();
     const names = Array.from({ length: 12 }, (_, i) => name(i));
     for (const object of [bytes('1'), tombstone, bytes('2')]) {
       for (const one of names) store.apply(p1, one, object, []);

@@ -84,8 +84,6 @@ export class Contents {
   private readonly clocks = new CausalClocks();
   private active = new Memtable();
   private frozen: Memtable | undefined;
-  /** Legacy: false before folder format 4, which stored tombstones with values. Can go when those need not open. */
-  private areTombstonesApart: boolean;
   /** The key that was read from the table last. A key is read just before it is changed, so this saves a lookup. */
   private last: TableRead | undefined;
   private newKeys = 0;
@@ -118,11 +116,6 @@ export class Contents {
       },
     });
     this.objects = this.written.total;
-    this.areTombstonesApart = this.written.hasTombstones;
-  }
-
-  keepTombstonesApart(): void {
-    this.areTombstonesApart = true;
   }
 
   /** Applies a change that is logged as `logged`. Throws and changes nothing if the state table is unreadable. */
@@ -431,7 +424,7 @@ export class Contents {
   private footprintOf(object: Uint8Array | undefined, weight: Weight): Footprint {
     if (object === undefined) return { region: 'nowhere', weight };
     // An object with a weight has a value, and need not be decoded again.
-    const isApart = weight === NO_WEIGHT && this.areTombstonesApart && isTombstoneRecord(object);
+    const isApart = weight === NO_WEIGHT && isTombstoneRecord(object);
     return { region: isApart ? 'tombstones' : 'values', weight };
   }
 }

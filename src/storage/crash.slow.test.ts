@@ -33,8 +33,6 @@ type Step =
  * cut that keeps the fraction `kept` of every unflushed write (per mille).
  */
 interface Life {
-  /** Whether tombstones may be stored apart from now on. */
-  readonly areApart: boolean;
   readonly steps: readonly Step[];
   readonly end: 'process' | 'flush' | 'power';
   readonly kept: readonly number[];
@@ -42,7 +40,7 @@ interface Life {
   readonly startOperations: number | undefined;
 }
 
-const LAST_LIFE: Life = { areApart: false, steps: [], end: 'power', kept: [0], startOperations: undefined };
+const LAST_LIFE: Life = { steps: [], end: 'power', kept: [0], startOperations: undefined };
 
 const partitionIndex = fc.integer({ min: 0, max: 2 });
 const keyIndex = fc.integer({ min: 0, max: 4 });
@@ -61,7 +59,6 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 3, arbitrary: fc.record({ kind: fc.constant('time'), ms: fc.constantFrom(0, 0, 500, 1000) }) },
 );
 const life: fc.Arbitrary<Life> = fc.record({
-  areApart: fc.boolean(),
   steps: fc.array(step, { maxLength: 80, size: 'max' }),
   end: fc.constantFrom('process', 'flush', 'power'),
   kept: fc.array(fc.oneof(fc.constant(0), fc.constant(1000), fc.nat(1000)), { minLength: 1, maxLength: 8 }),
@@ -130,10 +127,9 @@ class Lives {
   /** The sequence up to which the next start must find everything, given how the last life ended. */
   private promised: Sequence = 0;
 
-  async live({ areApart, steps, end, kept, startOperations }: Life): Promise<void> {
+  async live({ steps, end, kept, startOperations }: Life): Promise<void> {
     const held = new HeldOperations();
     const world = await this.start(held, startOperations, kept);
-    if (areApart) world.store.keepTombstonesApart();
     for (const next of steps) await this.take(next, world, held);
     if (end === 'power') return this.cutPower(kept);
     if (end === 'flush') this.log = this.log.afterFailedFlush();

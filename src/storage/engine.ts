@@ -158,10 +158,6 @@ export class StorageEngine implements Store, WatchedStore {
     );
   }
 
-  keepTombstonesApart(): void {
-    this.contents.keepTombstonesApart();
-  }
-
   watch(partition: Partition, changed: (key: ObjectKey) => void): () => void {
     invariant(this.watched === undefined, 'one watch at a time');
     this.watched = { partition, changed };

@@ -10,7 +10,7 @@ import { storedBytes } from './state/lmdb-file.ts';
 
 /**
  * Where the state table has an object. Tombstones follow all values of their partition, so that listings need not skip
- * them. Legacy: until `Store.keepTombstonesApart` is called, they are among the values.
+ * them. Those of a migrated folder may still be among the values.
  */
 export type Region = 'nowhere' | 'values' | 'tombstones';
 

@@ -11,7 +11,7 @@ import { SegmentRing } from './log/segment-ring.ts';
 import { WriteAheadLog } from './log/write-ahead-log.ts';
 import { Prefetcher } from './prefetcher.ts';
 import { SpaceMonitor } from './space-monitor.ts';
-import { CheckedTable, ownRecordOf, STORE_KEY, storeRecord } from './state/state-format.ts';
+import { CheckedTable, STORE_KEY, storeRecord, tableRecordOf } from './state/state-format.ts';
 import { type StoreOptions, type StoreSettings, settingsOf } from './store-options.ts';
 
 /**
@@ -33,7 +33,7 @@ export async function openStore(options: StoreOptions): Promise<StorageEngine> {
   const prefetcher = new Prefetcher(settings);
   const repair = new TableRepair(settings, table, prefetcher);
   const written = await repair.atStart();
-  const { completed, generation } = ownRecordOf(table);
+  const { completed, generation = 0 } = tableRecordOf(table) ?? {};
   if (completed !== undefined && segments.length === 0) throw new FatalError(LOG_MISSING);
   const contents = new Contents(table, limits, generation, written, prefetcher);
   const mayWrite = async (): Promise<boolean> =>

@@ -134,7 +134,6 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
       const objects = fc.constantFrom(recordOf(1), recordOf(10_000), recordOf(0, true), undefined);
       const changes = fc.array(fc.tuple(fc.constantFrom(...names), objects), { size: 'medium', maxLength: 12 });
       const rounds = fc.sample(fc.tuple(changes, changes), { seed: 1, numRuns: 30 });
-      store.keepTombstonesApart();
       for (const [at, [older]] of rounds.entries())
         for (const [name, object] of older) store.apply(partition(at), name, object, []);
       await world.settled();
@@ -184,7 +183,6 @@ export function storeContract(name: string, open: () => Promise<ContractStore>):
       const all = (): readonly string[] => names(store.scan(p1, undefined, 10));
       const values = (): readonly string[] => names(store.scanOutlines(p1, undefined, { limit: 10 }));
       for (const name of ['a', 'b', 'c', 'd']) store.apply(p1, key(name), bytes(name), []);
-      store.keepTombstonesApart();
       for (const name of ['a', 'c']) store.apply(p1, key(name), grave, []);
       expect([all(), values()]).toEqual([
         ['a', 'b', 'c', 'd'],

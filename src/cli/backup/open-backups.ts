@@ -4,9 +4,9 @@ import { BackupReader, damagedBackup, named } from '../../features/backups/backu
 import { foundBackup } from '../../features/backups/backup-transfer.ts';
 import type { FoundBackup } from '../../features/backups/restored-cluster.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
-import { storedIdentity } from '../../replication/membership/joining/data-folder.ts';
 import type { Checksum32 } from '../../storage/devices.ts';
 import { namesIn } from '../../storage/disk.ts';
+import { storedIdentity } from '../../storage/folder-format/identity.ts';
 import { hasLoggedChanges } from '../../storage/log/file-log-device.ts';
 import { StateFileReader } from '../../storage/state/pages/state-file-reader.ts';
 import { isUnfinished, requireFinished } from '../../storage/state/state-folders.ts';

@@ -12,12 +12,7 @@ import {
 import { StoreError } from '../../platform/contracts/errors.ts';
 import { type MetaChange, sleep } from '../../platform/contracts/ports.ts';
 import { CatchUp } from '../../replication/membership/joining/catch-up.ts';
-import {
-  BACKUP,
-  foundersRecord,
-  identityRecord,
-  storedIdentity,
-} from '../../replication/membership/joining/data-folder.ts';
+import { foundersRecord } from '../../replication/membership/joining/data-folder.ts';
 import type { MembershipView } from '../../replication/membership/membership-view.ts';
 import type { ServingState } from '../../replication/membership/serving-state.ts';
 import type { RepairDeps } from '../../replication/repair/repair-deps.ts';
@@ -25,6 +20,7 @@ import { hintKey } from '../../replication/replica/hints/hint-format.ts';
 import { type HybridClock, lastStampRecord } from '../../replication/replica/hybrid-clock.ts';
 import { storeErrorOf } from '../../replication/replica/partition/record-errors.ts';
 import type { Checksum32 } from '../../storage/devices.ts';
+import { BACKUP, identityRecord, storedIdentity } from '../../storage/folder-format/identity.ts';
 import { isLastPage } from '../../storage/last-page.ts';
 import type { LogRecord, ObjectRecord } from '../../storage/log/log-format.ts';
 import { encodeMetadata, FrameWriter } from './backup-stream.ts';

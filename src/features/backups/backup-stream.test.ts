@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { p1 } from '../../../test/support/storage.ts';
 import { loadHashes } from '../../platform/system/hash.ts';
-import { BACKUP } from '../../replication/membership/joining/data-folder.ts';
+import { BACKUP } from '../../storage/folder-format/identity.ts';
 import { endOf, FrameWriter, framesIn } from './backup-stream.ts';
 
 const { checksum32 } = await loadHashes();

@@ -17,9 +17,9 @@ import type { ClusterState } from '../../core/cluster/cluster-state.ts';
 import { epoch, type Partition, partition } from '../../core/ids.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import type { MetaChange } from '../../platform/contracts/ports.ts';
-import { BACKUP } from '../../replication/membership/joining/data-folder.ts';
 import { decodeState, encodeState } from '../../replication/membership/raft-group/command-codec.ts';
 import type { Checksum32 } from '../../storage/devices.ts';
+import { BACKUP } from '../../storage/folder-format/identity.ts';
 import { GroupBuffer, groupAt, type LogRecord, recordsOf } from '../../storage/log/log-format.ts';
 
 const LENGTH_BYTES = 4;

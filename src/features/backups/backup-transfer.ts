@@ -3,8 +3,8 @@ import { DecodeError } from '../../core/bytes.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import type { MetaChange } from '../../platform/contracts/ports.ts';
 import { CatchUp } from '../../replication/membership/joining/catch-up.ts';
-import { BACKUP, storedIdentity } from '../../replication/membership/joining/data-folder.ts';
 import type { Checksum32, StateTable } from '../../storage/devices.ts';
+import { BACKUP, storedIdentity } from '../../storage/folder-format/identity.ts';
 import { BackupReader, damagedBackup, type VerifiedEntry } from './backup-reader.ts';
 import {
   type BackupMetadata,

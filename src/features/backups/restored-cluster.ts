@@ -8,17 +8,11 @@ import { foundingState } from '../../core/raft/types.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import type { MetaChange, Random } from '../../platform/contracts/ports.ts';
 import { CatchUp } from '../../replication/membership/joining/catch-up.ts';
-import {
-  BACKUP,
-  formatOf,
-  foundersRecord,
-  identityRecord,
-  newIdentity,
-  type StoreIdentity,
-} from '../../replication/membership/joining/data-folder.ts';
+import { foundersRecord, newIdentity } from '../../replication/membership/joining/data-folder.ts';
 import { MembershipView } from '../../replication/membership/membership-view.ts';
 import { encodeState } from '../../replication/membership/raft-group/command-codec.ts';
 import { startingRecords } from '../../replication/membership/raft-group/raft-storage.ts';
+import { BACKUP, formatOf, identityRecord, type StoreIdentity } from '../../storage/folder-format/identity.ts';
 import type { BackupMetadata, BackupTotals } from './backup-stream.ts';
 import { splitFactorOf, splitOwnership } from './split-partitions.ts';
 

@@ -1,9 +1,10 @@
 import type { NodeId } from '../../core/ids.ts';
 import type { ClusterConfig } from '../../platform/config/cluster-config.ts';
-import { LATEST_FORMAT_FROM, PROTOCOL_VERSION } from '../../platform/rpc/protocol.ts';
+import { LATEST_FORMAT_VERSION, PROTOCOL_VERSION } from '../../platform/rpc/protocol.ts';
 import { Pacer } from '../../platform/scheduling/pacer.ts';
 import { TickBudget } from '../../platform/scheduling/tick-budget.ts';
 import { Membership } from '../../replication/membership/membership.ts';
+import { LATEST_FORMAT } from '../../storage/folder-format/identity.ts';
 import type { NodePorts } from './node-ports.ts';
 
 /** What every layer is built from. `common` has the dependencies that most components share. */
@@ -29,7 +30,7 @@ export function createMembershipLayer(config: ClusterConfig, self: NodeId, ports
     config,
     protocol: ports.protocol ?? PROTOCOL_VERSION,
     onClusterIdentity: (clusterIdentity, isConfirmed) => transport.setClusterIdentity(clusterIdentity, isConfirmed),
-    onLatestFormat: () => transport.requireProtocol(LATEST_FORMAT_FROM.least, LATEST_FORMAT_FROM.release),
+    onLatestFormat: () => transport.requireProtocol(LATEST_FORMAT_VERSION, LATEST_FORMAT.readFrom),
     cpu: () => ports.program?.usage().cpu ?? 0,
     ...hooks,
   });

@@ -264,8 +264,6 @@ export interface Store {
   scanOutlines(partition: Partition, after: ObjectKey | undefined, scan: OutlineScan): readonly StoredObject[];
   /** One object as {@link Store.scanOutlines} returns it. Errors: storage-failed. */
   readOutline(partition: Partition, key: ObjectKey): StoredObject | undefined;
-  /** Allows tombstones to be stored separately from now on, where releases before 0.5.0 do not find them. */
-  keepTombstonesApart(): void;
   /** Reports each key of the partition that changes, until the returned function is called. One watch at a time. */
   watch(partition: Partition, changed: (key: ObjectKey) => void): () => void;
 

@@ -83,10 +83,10 @@ export interface MessageClock {
 
 interface UpgradableFolder {
   readonly format: number;
-  onUpgradedPeer(format: number): void;
+  onPeerFormat(format: number): void;
 }
 
-const NO_FOLDER: UpgradableFolder = { format: 0, onUpgradedPeer() {} };
+const NO_FOLDER: UpgradableFolder = { format: 0, onPeerFormat() {} };
 const NO_HLC: MessageClock = { last: NO_TIMESTAMP, observePeer() {} };
 const METHODS = 256;
 const PENDING_MAX = 16_384;
@@ -286,7 +286,7 @@ export class Calls implements ReplySender {
     let kind = reader.u8();
     const format = markedFormat(kind);
     if (format !== undefined) {
-      this.folder.onUpgradedPeer(format);
+      this.folder.onPeerFormat(format);
       kind = reader.u8();
     }
     let dueMs = Number.POSITIVE_INFINITY;

@@ -7,12 +7,13 @@
  * reply    [hlc][2][u32 nonce][id][body]
  * failure  [hlc][3][u32 nonce][id][code][message], and [subcode] if it has one
  * due      [hlc][4][deadlineMs], then a notice or request without its hlc
- * upgraded [hlc][5, 6 or 7], then any of the above without its hlc
+ * marked   [hlc][format - 1], then any of the above without its hlc
  * ```
  * `hlc` is the sender's hybrid logical clock timestamp.
  * `nonce` belongs to one run of the caller's process, `id` to one call of that run. A request carries the time that
  * remains, rounded down, since clocks differ. `deadlineMs` is on the receiver's monotonic clock, for messages that must
- * not take effect late. `upgraded` wraps every message of a node whose data folder has format 6 or later.
+ * not take effect late. `marked` wraps every message of a node, and announces the format of its data folder.
+ * Release 0.13.0 sends no mark while its folder has a format before 6.
  */
 
 import type { ByteReader, ByteWriter } from '../../core/bytes.ts';

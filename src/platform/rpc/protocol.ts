@@ -12,7 +12,7 @@ export const PROTOCOL_VERSION_MIN = 24;
 /** The first release with {@link PROTOCOL_VERSION_MIN}. Earlier ones must be upgraded to it first. */
 export const RELEASE_MIN = '0.13.0';
 /**
- * The latest folder format, and the first of the supported versions and releases that reads it. A node with that format
- * rejects earlier ones. This changes nothing unless the previous release cannot read the format.
+ * The first version whose nodes read the latest folder format. A node with that format rejects earlier ones. This
+ * changes nothing unless the previous release cannot read the format.
  */
-export const LATEST_FORMAT_FROM = { format: 9, least: 25, release: '0.14.0' } as const;
+export const LATEST_FORMAT_VERSION = 25;

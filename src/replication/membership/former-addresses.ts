@@ -13,7 +13,7 @@ export const nodeAddress = z.object({
 });
 export type NodeAddress = z.infer<typeof nodeAddress>;
 
-/** Legacy: records of release 0.1.0 have no addresses. Goes with legacy-folder.ts. */
+/** Legacy: records of release 0.1.0 have no addresses. */
 export type KnownNode = { readonly id: NodeId } & Partial<Addresses>;
 
 const FORMER_ADDRESSES = 'former-addresses';

@@ -3,7 +3,8 @@ import { type Epoch, type NodeId, type Partition, partition } from '../../core/i
 import { FatalError } from '../../platform/contracts/errors.ts';
 import type { Logger, PeerRejection } from '../../platform/contracts/ports.ts';
 import type { Calls } from '../../platform/rpc/calls.ts';
-import { LATEST_FORMAT_FROM, RELEASE_MIN } from '../../platform/rpc/protocol.ts';
+import { RELEASE_MIN } from '../../platform/rpc/protocol.ts';
+import { LATEST_FORMAT } from '../../storage/folder-format/identity.ts';
 import { CompactionTurns } from './compaction-turns.ts';
 import { type Condition, FailureDetector, HEARTBEAT_MS } from './failure-detection/failure-detector.ts';
 import { HEARTBEAT, Heartbeats, PauseDetector } from './failure-detection/heartbeats.ts';
@@ -128,7 +129,7 @@ export class Membership {
     return this.options.logger;
   }
 
-  get folder(): Pick<DataFolder, 'format' | 'hasFormat' | 'onUpgradedPeer'> {
+  get folder(): Pick<DataFolder, 'format' | 'hasFormat' | 'onPeerFormat'> {
     return this.groupMembership.folder;
   }
 
@@ -236,7 +237,7 @@ export class Membership {
   /** The first release with which the peer would work with this node. Undefined if it does, or is unreachable. */
   releaseNeededBy(peer: NodeId): string | undefined {
     if (!this.tooOld.has(peer)) return undefined;
-    return this.folder.hasFormat(LATEST_FORMAT_FROM.format) ? LATEST_FORMAT_FROM.release : RELEASE_MIN;
+    return this.folder.hasFormat(LATEST_FORMAT.format) ? LATEST_FORMAT.readFrom : RELEASE_MIN;
   }
 
   /** The cause and the remedy, if a wrong address or secret keeps this node and the peer apart. */

@@ -5,8 +5,9 @@ import { newRecoveryId, recoveredState } from '../../core/cluster/recovery.ts';
 import { type EntryId, foundingState } from '../../core/raft/types.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import type { Random, Store } from '../../platform/contracts/ports.ts';
+import { type StoreIdentity, storedIdentity } from '../../storage/folder-format/identity.ts';
 import { CatchUp } from '../membership/joining/catch-up.ts';
-import { foundersRecord, newIdentity, type StoreIdentity, storedIdentity } from '../membership/joining/data-folder.ts';
+import { foundersRecord, newIdentity } from '../membership/joining/data-folder.ts';
 import { encodeState } from '../membership/raft-group/command-codec.ts';
 import { clusterStateIn, RaftStorage } from '../membership/raft-group/raft-storage.ts';
 

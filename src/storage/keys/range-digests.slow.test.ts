@@ -41,7 +41,6 @@ async function begun() {
   const commits = { held: new HeldOperations(), areHeld: false };
   const state = new CountedTable((operation) => (commits.areHeld ? commits.held.settle(operation) : Promise.resolve()));
   const { store, clock } = await openTestStore({ state });
-  store.keepTombstonesApart();
   for (let i = 0; i < KEYS; i++) store.apply(p1, name(i), i % 3 === 0 ? tombstone : bytes('value'), []);
   await checkpointed(store, clock);
   store.lostKeys.verifyRange(p1, 'test', undefined, name(PAGE));

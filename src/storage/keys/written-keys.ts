@@ -17,9 +17,9 @@ import {
   keyPartition,
   objectBounds,
   objectMark,
-  ownRecordOf,
   readCount,
   readDigest,
+  tableRecordOf,
 } from '../state/state-format.ts';
 import { KeyDigest, type KeyMark, KeySet } from './key-set.ts';
 import { RangeDigests } from './range-digests.ts';
@@ -45,14 +45,14 @@ export class WrittenKeys {
   private changed = new Map<Partition, MarkChange[]>();
   /** As the start has found them. Undefined for a damaged record. */
   private readonly counts: ReadonlyMap<Partition, number | undefined>;
-  /** Likewise. The map is undefined if the table has no valid digests: see `OwnRecord`. */
+  /** Likewise. The map is undefined if the table has no valid digests: see `TableRecord`. */
   private readonly digests: ReadonlyMap<Partition, KeyDigest | undefined> | undefined;
 
   /** Loads the stored marks. Unless `isComplete`, {@link WrittenKeys.adopt} must follow. */
   constructor(private readonly table: CheckedTable) {
     this.counts = partitionRecords(table, ALL_COUNTS, readCount);
     const digests = partitionRecords(table, ALL_DIGESTS, (value) => new KeyDigest(...readDigest(value)));
-    this.digests = ownRecordOf(table).hasDigests ? digests : undefined;
+    this.digests = tableRecordOf(table)?.hasDigests ? digests : undefined;
     const clocks = partitionRecords(table, ALL_CLOCKS, () => true);
     for (const partition of new Set([...clocks.keys(), ...this.counts.keys(), ...digests.keys()])) {
       const marks = this.storedOf(partition);
@@ -125,10 +125,6 @@ export class WrittenKeys {
 
   get total(): number {
     return sum(Array.from(this.sets.values(), ({ size }) => size));
-  }
-
-  get hasTombstones(): boolean {
-    return [...this.sets.values()].some(({ tombstones }) => tombstones > 0);
   }
 
   hasTombstonesIn(partition: Partition): boolean {

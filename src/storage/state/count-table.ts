@@ -14,8 +14,7 @@ const GENERATION_OFFSET = 2 ** 49;
 /**
  * The records of `StoredCounts` in the state table: the rows, and the list of stale partitions.
  *
- * Release 0.5.0 changes objects and ignores these records. Like outlines, the list names its generation, which ends
- * then. Without a list of the current generation, all partitions are stale.
+ * The list names the table's generation (see `TableRecord`). Without such a list, all partitions are stale.
  */
 export class CountTable {
   private readonly listed: Set<Partition>;

@@ -90,7 +90,6 @@ it('outlines follow their objects through changes, checkpoints and power cuts', 
 });
 
 it('an outline is removed when a tombstone replaces its object', async () => {
-  test.store.keepTombstonesApart();
   put('b', objectOf(0, true));
   await checkpoint();
   expect([names(), storedOutlines()]).toEqual([['a', 'c'], 2]);

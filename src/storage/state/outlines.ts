@@ -28,8 +28,7 @@ const OUTDATED_MAX = 1000;
  *
  * 1. An outline is written or removed in the same transaction as its object, so it is never stale.
  * 2. It is optional. If it is missing or damaged, the object is read instead. So logs and backups have no outlines.
- * 3. Release 0.5.0 changes objects and ignores outlines. It also drops the `generation` from the store's own record.
- *    Then a new generation begins, and the earlier outlines are never read again.
+ * 3. Only those of the table's `generation` are read (see `TableRecord`).
  */
 export class Outlines {
   /** Whether a partition may have any. Saves most stores a lookup for each object that they write. */

@@ -2,8 +2,8 @@
  * Keys and values of the state table.
  *
  *     1                                  -> version u8 | completed varint (every change up to it is in the table)
- *                                           | generation of the outlines, varint (not written by 0.5.0)
- *                                           | 1: the digests are valid (not written by 0.7.0)
+ *                                           | generation of the outlines, varint
+ *                                           | 1: the digests are valid
  *     2 | partition                      -> the partition's clock, a dot set
  *     3 | meta key                       -> a meta record
  *     4 | partition | object key         -> a stored object
@@ -35,6 +35,7 @@ import {
   type StateTable,
   type StateWrite,
 } from '../devices.ts';
+import { migrateTable, type TableRecord } from '../folder-format/migrations.ts';
 import { type KeyDigest, type KeyMark, markOf } from '../keys/key-set.ts';
 import { TableDamage } from './table-damage.ts';
 
@@ -297,25 +298,17 @@ export function completedOf(record: Uint8Array): Sequence | undefined {
   return source.u8() === STATE_VERSION ? source.varint() : undefined;
 }
 
-interface OwnRecord {
-  /** Undefined in a new store. */
-  readonly completed: Sequence | undefined;
-  /** The generation of the outlines. If the record names none, a new one begins: sequences never decrease. */
-  readonly generation: number;
-  /** Legacy: false if a release before 0.8.0 wrote the table last. Can go when those folders need not open. */
-  readonly hasDigests: boolean;
-}
-
-/** Errors: storage-failed, FatalError. */
-export function ownRecordOf(table: CheckedTable): OwnRecord {
+/** Undefined in a new store. Errors: storage-failed, FatalError. */
+export function tableRecordOf(table: CheckedTable): TableRecord | undefined {
   const record = table.get(STORE_KEY, "the store's own record");
-  if (record === undefined) return { completed: undefined, generation: 0, hasDigests: false };
-  if (completedOf(record) === undefined)
-    throw new FatalError('The data folder was written by another version of Quorate.');
-  const source = new ByteReader(record.subarray(1));
-  const completed = source.varint();
-  const generation = source.remaining === 0 ? completed : source.varint();
-  return { completed, generation, hasDigests: source.remaining > 0 && source.u8() === HAS_DIGESTS };
+  if (record === undefined) return undefined;
+  const source = new ByteReader(record);
+  if (source.u8() !== STATE_VERSION) throw new FatalError('The data folder was written by another version of Quorate.');
+  return migrateTable({
+    completed: source.varint(),
+    ...(source.remaining > 0 && { generation: source.varint() }),
+    ...(source.remaining > 0 && { hasDigests: source.u8() === HAS_DIGESTS }),
+  });
 }
 
 export interface CheckedEntry {

@@ -11,8 +11,8 @@ import { BackupTable, BackupVerifier } from '../../../src/features/backups/backu
 import { foundBackup, restoreBackup } from '../../../src/features/backups/backup-transfer.ts';
 import { loadHashes } from '../../../src/platform/system/hash.ts';
 import { systemClock } from '../../../src/platform/system/system-clock.ts';
-import { BACKUP } from '../../../src/replication/membership/joining/data-folder.ts';
 import type { StateTable } from '../../../src/storage/devices.ts';
+import { BACKUP } from '../../../src/storage/folder-format/identity.ts';
 import { StateFileReader } from '../../../src/storage/state/pages/state-file-reader.ts';
 import { makeStateFolders } from '../../../src/storage/state/state-folders.ts';
 import { clockKey, clockValue, metaStateKey, objectStateKey } from '../../../src/storage/state/state-format.ts';

@@ -1,17 +1,13 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { BackupReader } from '../../../src/features/backups/backup-reader.ts';
 import { loadHashes } from '../../../src/platform/system/hash.ts';
-import {
-  identityRecord,
-  type StoreIdentity,
-  storedIdentity,
-} from '../../../src/replication/membership/joining/data-folder.ts';
+import { identityRecord, type StoreIdentity, storedIdentity } from '../../../src/storage/folder-format/identity.ts';
 import { backupOf, restoreFolders, restoreTo, type TakenBackup } from '../../support/backups.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 
 describe('the format of a restored folder', () => {
   let cluster: InProcessCluster;
-  /** Of n1, in formats 5 and 7, and of n2 in format 5. */
+  /** Of n1, in formats 5 and 9, and of n2 in format 5. */
   let before: TakenBackup;
   let after: TakenBackup;
   let other: TakenBackup;

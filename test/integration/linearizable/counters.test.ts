@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { OWN_VERSIONS } from '../../../src/platform/rpc/transport/handshake.ts';
 import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
-import { storedIdentity } from '../../../src/replication/membership/joining/data-folder.ts';
+import { storedIdentity } from '../../../src/storage/folder-format/identity.ts';
 import { backupOf, restoreFolders, restoreTo } from '../../support/backups.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { redisUpdate } from '../../support/redis-updates.ts';

@@ -47,7 +47,7 @@ export const RECEIPT_MUTATIONS: readonly Mutation[] = [
     name: 'a node stores the writes of an upgraded one in a folder of the previous format',
     rule: 'upgrade-before-data',
     file: 'platform/rpc/calls.js',
-    find: 'this.folder.onUpgradedPeer(format);',
+    find: 'this.folder.onPeerFormat(format);',
     replace: '',
     test: 'test/integration/membership/upgraded-folders.test.ts',
   },

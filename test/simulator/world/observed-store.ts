@@ -230,10 +230,6 @@ export class ObservedStore implements Store {
     return this.inner.needsRecount(partition);
   }
 
-  keepTombstonesApart(): void {
-    this.inner.keepTombstonesApart();
-  }
-
   watch(partition: Partition, changed: (key: ObjectKey) => void): () => void {
     return this.inner.watch(partition, changed);
   }

@@ -9,6 +9,7 @@ import { foundingState, raftId } from '../../../core/raft/types.ts';
 import { FatalError } from '../../../platform/contracts/errors.ts';
 import { PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from '../../../platform/rpc/protocol.ts';
 import { systemRandom } from '../../../platform/system/system-random.ts';
+import { BACKUP } from '../../../storage/folder-format/identity.ts';
 import { encodeCommand } from '../raft-group/command-codec.ts';
 import { RaftStorage } from '../raft-group/raft-storage.ts';
 import { DataFolder } from './data-folder.ts';
@@ -72,46 +73,42 @@ describe('the format of a data folder', () => {
     return folder;
   }
 
-  async function inFormat(format: number) {
-    const disk = await openTestStore();
-    disk.store.applyMeta([{ key: 'identity', value: pack({ ...expected, format, store: 's' }) }]);
-    const folder = await joined(disk);
-    return (...protocols: readonly number[]) => {
-      folder.raiseFormat(stateOf(...protocols));
-      return formatOn(disk);
-    };
-  }
+  it.each([
+    [7, 8],
+    [8, 8],
+    [9, 9],
+  ])('with a message of format %i becomes %i, if the folder belongs to a cluster', async (announced, format) => {
+    const [free, member] = [await openTestStore(), await openTestStore()];
+    (await claimed(free)).onPeerFormat(announced);
+    (await joined(member)).onPeerFormat(announced);
+    expect([formatOn(free), formatOn(member)]).toEqual([8, format]);
+  });
 
-  it.each([6, 7, 8, 9])(
-    'becomes %i with a message of such a node, if the folder belongs to a cluster',
-    async (format) => {
-      const [free, member] = [await openTestStore(), await openTestStore()];
-      (await claimed(free)).onUpgradedPeer(format);
-      (await joined(member)).onUpgradedPeer(format);
-      expect([formatOn(free), formatOn(member)]).toEqual([5, format]);
-    },
-  );
+  it.each([2, 3, 4, 5, 6, 7])('goes from %i to 8 durably when it is opened, also as a backup', async (format) => {
+    for (const marks of [[], [{ key: BACKUP, value: pack({}) }]]) {
+      const disk = await openTestStore();
+      disk.store.applyMeta([{ key: 'identity', value: pack({ ...expected, format, store: 's' }) }, ...marks]);
+      await claimed(disk);
+      expect(formatOn(await afterPowerCut(disk))).toBe(8);
+    }
+  });
 
-  it('is 5 at first, so that a new node does not upgrade the folders of a cluster that is too old for it', async () => {
+  it('stays as it is if the folder is that of another node', async () => {
     const disk = await openTestStore();
-    await claimed(disk);
+    disk.store.applyMeta([{ key: 'identity', value: pack({ ...expected, node: 'n2', format: 5, store: 's' }) }]);
+    await expect(claimed(disk)).rejects.toBeInstanceOf(FatalError);
     expect(formatOn(disk)).toBe(5);
   });
 
-  it.each([2, 3, 4, 5, 6, 7])('goes from %i to 8 beside the previous release, and never back', async (format) => {
-    const formatWith = await inFormat(format);
-    expect([formatWith(now, before, before), formatWith(now, before, tooOld)]).toEqual([8, 8]);
-  });
-
-  it.each([5, 8])('goes from %i to 9 only once all members have started with this release', async (format) => {
-    const formatWith = await inFormat(format);
-    expect([formatWith(now, now, before), formatWith(now, now, now), formatWith(now, now, before)]).toEqual([8, 9, 9]);
-  });
-
-  it.each([2, 3, 4, 5, 6, 7])('stays %i until this release may write: before, the node can return', async (format) => {
-    const formatWith = await inFormat(format);
-    expect([formatWith(tooOld, tooOld, tooOld), formatWith(now, before, tooOld)]).toEqual([format, format]);
-    expect(formatWith(now, now, tooOld)).toBe(8);
+  it('becomes 9 only once all members have started with this release, and never goes back', async () => {
+    const disk = await openTestStore();
+    const folder = await joined(disk);
+    const formatWith = (...protocols: readonly number[]) => {
+      folder.raiseFormat(stateOf(...protocols));
+      return formatOn(disk);
+    };
+    expect([formatWith(now, now, before), formatWith(now, now, tooOld)]).toEqual([8, 8]);
+    expect([formatWith(now, now, now), formatWith(now, now, before)]).toEqual([9, 9]);
   });
 });
 
@@ -134,7 +131,7 @@ describe('a data folder of an earlier release', () => {
     const disk = await folderOfEarlierRelease(3);
     expect((await claimed(disk)).clusterIdentity).toEqual({ clusterId: 'first', recoveries: [] });
     const { store } = await afterPowerCut(disk);
-    const stored = { ...expected, format: 5, readFrom: '0.6.0', store: 's', clusterId: 'first', recoveries: [] };
+    const stored = { ...expected, format: 8, readFrom: '0.11.0', store: 's', clusterId: 'first', recoveries: [] };
     expect(unpack(store.meta('identity') ?? Buffer.of())).toEqual(stored);
   });
 

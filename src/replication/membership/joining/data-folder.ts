@@ -5,46 +5,22 @@ import { membersBefore } from '../../../core/cluster/member-status.ts';
 import type { LogIndex, MemberNumber, NodeId } from '../../../core/ids.ts';
 import { FatalError } from '../../../platform/contracts/errors.ts';
 import type { MetaChange, Random, Store } from '../../../platform/contracts/ports.ts';
-import { LATEST_FORMAT_FROM, PROTOCOL_VERSION } from '../../../platform/rpc/protocol.ts';
+import { LATEST_FORMAT_VERSION, PROTOCOL_VERSION } from '../../../platform/rpc/protocol.ts';
+import {
+  BACKUP,
+  identityRecord,
+  LATEST_FORMAT,
+  OPENING_FORMAT,
+  type StoreIdentity,
+  storedIdentity,
+} from '../../../storage/folder-format/identity.ts';
+import { migrateIdentity } from '../../../storage/folder-format/migrations.ts';
 import { recordIn } from '../raft-group/command-codec.ts';
-import { upgradeLegacyIdentity } from './legacy-folder.ts';
+import { committedStateIn } from '../raft-group/raft-storage.ts';
 import { upgradeObstacle } from './skipped-release.ts';
 
-/** The format of new folders, and the first release that reads it. Earlier ones reject the folder. */
-const FORMAT = { format: 5, readFrom: '0.6.0' } as const;
-/** The format of a folder whose node may write: see {@link DataFolder.raiseFormat}. */
-const WRITABLE_FORMAT = { format: 8, readFrom: '0.11.0' } as const;
-/** The format of a folder once all members have started with the release that reads it. */
-const LATEST_FORMAT = { format: LATEST_FORMAT_FROM.format, readFrom: LATEST_FORMAT_FROM.release } as const;
-/** The formats that messages announce. */
-const ANNOUNCED_FORMATS = [
-  { format: 6, readFrom: '0.8.0' },
-  { format: 7, readFrom: '0.10.0' },
-  WRITABLE_FORMAT,
-  LATEST_FORMAT,
-] as const;
 /** From this format on, incarnations and Raft terms depend on the time. */
 export const FIRST_WITH_TIMES = 9;
-/** Legacy: earlier formats store tombstones with values. Can go when folders before format 4 need not open. */
-const FIRST_WITH_TOMBSTONES_APART = 4;
-
-type StoredFormat = Pick<StoreIdentity, 'format' | 'readFrom'>;
-
-/** The owner of a data folder. Written before the node sends anything, and again when it has joined its cluster. */
-export interface StoreIdentity {
-  readonly format: number;
-  /** The first release that can read the folder. Missing in formats 1 and 2. */
-  readonly readFrom?: string;
-  readonly cluster: string;
-  readonly node: NodeId;
-  /** Missing until the node has found its cluster, unless it is configured. */
-  readonly partitions?: number;
-  /** The folder's id, drawn at its first use. The metadata group knows each member's folder by it. */
-  readonly store: string;
-  /** See `ClusterIdentity`. Missing until the folder has joined a cluster. */
-  readonly clusterId?: string;
-  readonly recoveries?: readonly number[];
-}
 
 /**
  * A member as known before the cluster state is. `store` is empty if its data folder is unknown. Addresses may be
@@ -69,11 +45,8 @@ interface Starts {
   readonly former?: readonly string[];
 }
 
-const IDENTITY = 'identity';
 const STARTS = 'starts';
 const FOUNDERS = 'founders';
-/** Marks a backup, and describes it. A node that starts on one gives the folder another id. */
-export const BACKUP = 'backup';
 
 const NO_STARTS: Starts = { grant: 0, attempts: [] };
 /** Large enough that a folder does not look like an older copy after many restarts without a metadata leader. */
@@ -102,7 +75,10 @@ export class DataFolder {
     this.setMembers(recordIn(deps.store, FOUNDERS) ?? []);
   }
 
-  /** Durably gives a new folder its identity. Errors: FatalError (2) if it belongs to another node or cluster. */
+  /**
+   * Durably gives a new folder its identity, or migrates that of an earlier release. Errors: FatalError (2) if it
+   * belongs to another node or cluster.
+   */
   async claim(
     node: NodeId,
     { cluster, partitions }: { readonly cluster: string; readonly partitions: number | undefined },
@@ -118,11 +94,11 @@ export class DataFolder {
         2,
       );
     }
-    if (found !== undefined && store.meta(BACKUP) !== undefined) return this.claimBackup(found);
     const identity =
       found === undefined
-        ? { ...FORMAT, ...expected, store: nonce(random) }
-        : upgradeLegacyIdentity(store, found, FORMAT);
+        ? { ...OPENING_FORMAT, ...expected, store: nonce(random) }
+        : migrateIdentity(found, () => committedStateIn(store));
+    if (found !== undefined && store.meta(BACKUP) !== undefined) return this.claimBackup(identity);
     if (identity !== found) await store.durable(store.applyMeta([identityRecord(identity)]), 'flush');
     this.setIdentity(identity);
   }
@@ -140,12 +116,12 @@ export class DataFolder {
   }
 
   /**
-   * From format 6 on, every message of the node announces it, and the receiver upgrades its own folder before it reads
-   * on (rule upgrade-before-data). So no data reaches a folder that an earlier release would open and misread. Why not
-   * let each node decide by its cluster state alone? That may be behind.
+   * Every message of the node announces it, and the receiver upgrades its own folder before it reads on (rule
+   * upgrade-before-data). So no data reaches a folder that the previous release would open and misread. Why not let
+   * each node decide by its cluster state alone? That may be behind.
    */
   get format(): number {
-    return this.identity?.format ?? FORMAT.format;
+    return this.identity?.format ?? OPENING_FORMAT.format;
   }
 
   /** Whether the folder has this format or a later one. Once true, it stays true. */
@@ -153,35 +129,24 @@ export class DataFolder {
     return this.format >= format;
   }
 
-  /**
-   * Upgrades the folder if this node may write in this state. Until then, a node that has skipped a release can
-   * return to its earlier one, with its folder as it was. The latest format waits for the last member, so that each
-   * node can be downgraded until then.
-   */
+  /** Upgrades the folder once the last member has started with this release. Until then, each can be downgraded. */
   raiseFormat(state: ClusterState): void {
     if (this.hasFormat(LATEST_FORMAT.format)) return;
     const own = state.members.find(({ number }) => number === this.number);
     if (own === undefined || own.protocol < PROTOCOL_VERSION || upgradeObstacle(state) !== undefined) return;
-    this.upgrade(membersBefore(state, LATEST_FORMAT_FROM.least).length === 0 ? LATEST_FORMAT : WRITABLE_FORMAT);
+    if (membersBefore(state, LATEST_FORMAT_VERSION).length === 0) this.upgrade();
   }
 
-  /** Call it before a message of an upgraded node is read. A folder without a cluster gets no data, and stays free. */
-  onUpgradedPeer(format: number): void {
-    if (this.identity?.clusterId === undefined || this.hasFormat(format)) return;
-    for (const announced of ANNOUNCED_FORMATS) if (announced.format === format) this.upgrade(announced);
+  /** Call it before a message with this format is read. A folder without a cluster gets no data, and stays free. */
+  onPeerFormat(format: number): void {
+    if (!this.hasFormat(format) && this.identity?.clusterId !== undefined) this.upgrade();
   }
 
-  private upgrade(to: StoredFormat): void {
-    if (this.hasFormat(to.format)) return;
-    this.identity = { ...this.claimed, ...to };
+  private upgrade(): void {
+    this.identity = { ...this.claimed, ...LATEST_FORMAT };
     // No flush is needed: data in the new format follows this record in the log, so it is never durable without it.
     this.deps.store.applyMeta([identityRecord(this.identity)]);
-    this.useFormat();
-  }
-
-  private useFormat(): void {
-    if (this.hasFormat(FIRST_WITH_TOMBSTONES_APART)) this.deps.store.keepTombstonesApart();
-    if (this.hasFormat(LATEST_FORMAT_FROM.format)) this.deps.onLatestFormat?.();
+    this.deps.onLatestFormat?.();
   }
 
   get clusterIdentity(): ClusterIdentity {
@@ -249,7 +214,7 @@ export class DataFolder {
 
   private setIdentity(identity: StoreIdentity): void {
     this.identity = identity;
-    this.useFormat();
+    if (this.hasFormat(LATEST_FORMAT.format)) this.deps.onLatestFormat?.();
     this.deps.onClusterIdentity(this.clusterIdentity, false);
   }
 
@@ -258,20 +223,6 @@ export class DataFolder {
     for (const { id, store } of members) if (store !== '') this.others.set(id, store);
   }
 }
-
-/** Undefined in a new folder. Errors: FatalError (2) if a later release has written it. */
-export function storedIdentity(store: Pick<Store, 'meta'>): StoreIdentity | undefined {
-  const found = recordIn<StoreIdentity>(store, IDENTITY);
-  if (found === undefined || found.format <= LATEST_FORMAT_FROM.format) return found;
-  const needed = found.readFrom === undefined ? 'a later one' : `release ${found.readFrom} or a later one`;
-  throw new FatalError(
-    `this release cannot read the data folder, which has format ${found.format}: install ${needed}`,
-    2,
-  );
-}
-
-export const formatOf = ({ format, readFrom }: StoredFormat): StoredFormat =>
-  readFrom === undefined ? { format } : { format, readFrom };
 
 /** Gives a folder a new id, so that the metadata group treats it as new. It keeps its cluster and objects. */
 export function newIdentity(
@@ -288,10 +239,6 @@ export function foundersRecord(members: readonly RaftMember[]): MetaChange {
     return { id, number, raft, store, host, http, rpc };
   });
   return { key: FOUNDERS, value: pack(known) };
-}
-
-export function identityRecord(identity: StoreIdentity): MetaChange {
-  return { key: IDENTITY, value: pack(identity) };
 }
 
 function nonce(random: Random): string {

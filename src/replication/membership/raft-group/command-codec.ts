@@ -9,15 +9,15 @@ import {
   readPartitionDots,
   writePartitionDots,
 } from '../../../core/causality/retirement.ts';
-import { UNSECURED } from '../../../core/cluster/access.ts';
 import type { BucketRecord } from '../../../core/cluster/bucket-properties.ts';
-import type { AppliedProposal, ClusterState, Member } from '../../../core/cluster/cluster-state.ts';
+import type { AppliedProposal, ClusterState } from '../../../core/cluster/cluster-state.ts';
 import type { Command } from '../../../core/cluster/command.ts';
-import { memberNumber, type NodeId } from '../../../core/ids.ts';
+import type { NodeId } from '../../../core/ids.ts';
 import { invariant } from '../../../core/invariant.ts';
 import { LEVEL_WORDS } from '../../../core/quorum/quorum-spec.ts';
 import { FatalError, messageOf } from '../../../platform/contracts/errors.ts';
 import type { Store } from '../../../platform/contracts/ports.ts';
+import { migrateClusterState } from '../../../storage/folder-format/migrations.ts';
 
 /** Fits the largest cluster that a configuration can describe. Retirements stay below half of it. */
 export const COMMAND_BYTES_MAX = 4 * 1024 * 1024;
@@ -184,18 +184,12 @@ export function decodeCommand(bytes: Uint8Array): Command {
   return parsed.data as unknown as Command;
 }
 
-/** Legacy: fields that older snapshots lack. The defaults in decodeState can go when those need not be read. */
-type LaterFields = 'lastNumber' | 'target' | 'waiting' | 'staged' | 'access';
-
 /** Incremented when releases that know only the format before cannot read a state any more. */
 const STATE_FORMAT = 1;
 
-/** Maps are encoded as lists. Legacy: release 0.1.0 also omits `format`, `retirements` and each member's `protocol`. */
-interface PackedState
-  extends Omit<ClusterState, 'buckets' | 'proposals' | 'retirements' | 'members' | LaterFields>,
-    Partial<Pick<ClusterState, LaterFields>> {
+/** Maps are encoded as lists. Legacy: release 0.1.0 omits `format` and `retirements`. */
+interface PackedState extends Omit<ClusterState, 'buckets' | 'proposals' | 'retirements'> {
   readonly format?: number;
-  readonly members: readonly (Omit<Member, 'protocol'> & Partial<Pick<Member, 'protocol'>>)[];
   readonly buckets: readonly (readonly [string, BucketRecord])[];
   readonly proposals: readonly (readonly [NodeId, AppliedProposal])[];
   readonly retirements?: readonly (Omit<Retirement, 'entries'> & { readonly entries: Uint8Array })[];
@@ -220,18 +214,12 @@ export function decodeState(bytes: Uint8Array): ClusterState | undefined {
   if (packed === null) return undefined;
   const { format = STATE_FORMAT, buckets, proposals, retirements = [], ...rest } = packed;
   if (format > STATE_FORMAT) throw cannotRead(`format ${format} of the cluster's record`);
-  return {
-    lastNumber: memberNumber(Math.max(...packed.members.map(({ number }) => number))),
-    waiting: [],
-    staged: [],
-    access: UNSECURED,
+  return migrateClusterState({
     ...rest,
-    members: packed.members.map((one) => ({ protocol: 0, ...one })),
-    target: packed.target,
     buckets: new Map(buckets),
     proposals: new Map(proposals),
     retirements: new Map(retirements.map((one) => [one.member, { ...one, entries: decodeEntries(one.entries) }])),
-  };
+  });
 }
 
 export function cannotRead(what: string, options?: ErrorOptions): FatalError {

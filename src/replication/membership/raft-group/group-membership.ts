@@ -273,7 +273,7 @@ export class GroupMembership {
     const { folder } = this;
     const { self, store, onState, onFatal } = this.options;
     const { clusterId } = folder.clusterIdentity;
-    // Legacy: release 0.1.0 bootstrapped the group and stopped before creating the cluster. Goes with legacy-folder.ts.
+    // Legacy: release 0.1.0 bootstrapped the group and stopped before creating the cluster.
     if (clusterId === undefined) {
       const cluster = { clusterId: state.clusterId, recoveries: [], partitions: state.ownership.length };
       store.applyMeta(folder.join({ ...cluster, members: folder.members }));
