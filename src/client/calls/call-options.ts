@@ -60,7 +60,7 @@ export interface CallOptions extends SignalOption {
   readonly timeoutMs?: number | undefined;
   /**
    * False: only owners count (strict quorum). True: other nodes act as fallbacks for unreachable owners (sloppy
-   * quorum). Default: the bucket's property, then the cluster's setting, then true.
+   * quorum). Default: the bucket's property, then the cluster's setting, then false.
    */
   readonly sloppy?: boolean | undefined;
 }
