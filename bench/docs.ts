@@ -1,7 +1,7 @@
 /** `bench docs`: writes the measured parts of the manual. */
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
-import { dirname, join, relative } from 'node:path';
+import { join, relative } from 'node:path';
 import { etcdReport } from './etcd/report.ts';
 import { etcdHeadline, etcdSection } from './etcd/text.ts';
 import { quorumsPlot } from './quorums/plot.ts';
@@ -10,14 +10,14 @@ import { problemsOf, quorumsSection } from './quorums/text.ts';
 import type { BenchReport, Machine } from './report/bench-report.ts';
 import { BUSY_SHARE_MAX, isBusy } from './report/method.ts';
 import { parseAs, readReport } from './report/report-file.ts';
-import { type PublishedPart, resultsSection } from './report/results-text.ts';
+import { ycsbSection } from './report/results-text.ts';
 import { inSection } from './report/series.ts';
 import { printable } from './report/table.ts';
 import { percent } from './report/units.ts';
 import { invalidity, tallyOf } from './report/validity.ts';
 
 /** A page has at most one generated section of each name. */
-type SectionName = 'bench' | 'etcd' | 'quorums' | 'quorums-down' | 'ycsb' | 'timeline';
+type SectionName = 'bench' | 'etcd' | 'quorums' | 'ycsb';
 
 export const markersOf = (name: SectionName) => [`<!-- ${name}:begin -->`, `<!-- ${name}:end -->`] as const;
 
@@ -29,7 +29,7 @@ const TOO_FEW_RUNS = `a p99 needs at least ${RUNS_MIN} runs`;
 export interface DocsOptions {
   /** The top folder of the repository. */
   readonly root: string;
-  /** The report of the part `main`, if the page has a section for it. The others are beside it, and named after their sections. */
+  /** The folder of the reports, which are named after their sections. */
   readonly results: string;
   /** Write nothing, and only compare. */
   readonly check?: boolean;
@@ -56,45 +56,28 @@ export async function updateDocs(options: DocsOptions, say: (text: string) => vo
     await replace(plot, source, existsSync(plot) ? await readFile(plot, 'utf8') : '', svg);
   };
   const linkTo = (path: string): string => relative(inside, path).replaceAll('\\', '/');
-  if ((await readFile(figures, 'utf8')).includes(markersOf('bench')[0])) {
-    const report = await publishable(results, 'main');
-    // etcd has a section of its own.
-    const series = report.series.filter(({ target }) => !target.startsWith('etcd'));
-    await update(figures, results, resultsSection({ ...report, series }, linkTo(results)));
-  }
-  const etcd = join(dirname(results), 'etcd.json');
+  const etcd = join(results, 'etcd.json');
   if (existsSync(etcd)) {
     const found = parseAs(etcdReport, await readFile(etcd, 'utf8'), etcd);
     expectRuns(etcd, found.greedy);
     await update(figures, etcd, etcdSection(found, linkTo(etcd)), 'etcd');
     await update(readme, etcd, etcdHeadline(found), 'etcd');
   }
-  for (const name of ['ycsb', 'timeline'] as const) {
-    const file = join(dirname(results), `${name}.json`);
-    if (!existsSync(file)) continue;
-    const part = name === 'timeline' ? 'workload' : name;
-    const report = await publishable(file, part);
-    // YCSB C sends only plain reads, whose rate stands in the section on etcd.
-    const series = report.series.filter(({ workload }) => workload !== 'YCSB C');
-    await update(figures, file, resultsSection({ ...report, series }, linkTo(file), part), name);
+  const ycsb = join(results, 'ycsb.json');
+  if (existsSync(ycsb)) {
+    const report = await readReport(ycsb);
+    expectNoReason(ycsb, reasonToDistrust(report.machine) ?? reasonToRefuse(report));
+    await update(figures, ycsb, ycsbSection(report, linkTo(ycsb)), 'ycsb');
   }
-  for (const name of ['quorums', 'quorums-down'] as const) {
-    const file = join(dirname(results), `${name}.json`);
-    if (!existsSync(file)) continue;
-    const found = parseAs(quorumsReport, await readFile(file, 'utf8'), file);
-    expectNoReason(file, reasonToDistrust(found.machine) ?? problemsOf(found)[0]);
-    await update(figures, file, quorumsSection(found, linkTo(file)), name);
-    if (name !== 'quorums') continue;
-    await update(readme, file, QUORUMS_IMAGE, name);
-    await draw('quorums.svg', file, quorumsPlot(found));
+  const quorums = join(results, 'quorums.json');
+  if (existsSync(quorums)) {
+    const found = parseAs(quorumsReport, await readFile(quorums, 'utf8'), quorums);
+    expectNoReason(quorums, reasonToDistrust(found.machine) ?? problemsOf(found)[0]);
+    await update(figures, quorums, quorumsSection(found, linkTo(quorums)), 'quorums');
+    await update(readme, quorums, QUORUMS_IMAGE, 'quorums');
+    await draw('quorums.svg', quorums, quorumsPlot(found));
   }
   return code;
-}
-
-async function publishable(file: string, part: PublishedPart): Promise<BenchReport> {
-  const report = await readReport(file);
-  expectNoReason(file, reasonToDistrust(report.machine) ?? reasonToRefuse(report, part));
-  return report;
 }
 
 function expectRuns(file: string, setups: readonly (readonly unknown[])[]): void {
@@ -111,12 +94,12 @@ function reasonToDistrust(machine: Machine): string | undefined {
   return isBusy(machine) ? `other programs used ${used}; measure again on a quiet machine` : undefined;
 }
 
-function reasonToRefuse(report: BenchReport, part: PublishedPart): string | undefined {
+function reasonToRefuse(report: BenchReport): string | undefined {
   if (report.failure !== undefined) return `the run ended early: ${report.failure}`;
   if (!report.warmupS && !report.warmupRequests) return 'it was measured without a warm-up';
-  const series = inSection(report, part);
+  const series = inSection(report, 'ycsb');
   if (series.some(({ repetitions }) => repetitions.length < RUNS_MIN)) return TOO_FEW_RUNS;
-  return series.length === 0 ? `it has no measurement of --part ${part}` : invalidity(series.map(tallyOf));
+  return series.length === 0 ? 'it has no measurement of --part ycsb' : invalidity(series.map(tallyOf));
 }
 
 /** Replaces the text between the markers. Throws unless there is one marker of each kind, in order. */

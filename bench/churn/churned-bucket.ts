@@ -5,7 +5,7 @@ import { type Client, connectClients } from '../load/client.ts';
 import { TIMEOUT_MS } from '../load/measure.ts';
 import { configureBucket } from '../stores/configure-bucket.ts';
 import { quorate, redisAddress, refusing } from '../stores/quorate.ts';
-import { redis } from '../stores/redis.ts';
+import { openRedisSession } from '../stores/redis.ts';
 import { type Failure, type Operation, randomValues, wayOf } from '../stores/store.ts';
 import { type FailureListener, Life } from './lives.ts';
 
@@ -43,7 +43,8 @@ export class ChurnedBucket {
     const name = `churn-${kind}`;
     // That of Redis clients is created by their first write.
     if (kind !== 'redis') await configureBucket(new QuorateClient(urls), name, { conflict: kind });
-    const store = kind === 'redis' ? redis(1) : kind === 'refuse' ? refusing(n, name) : quorate(n, name);
+    const http = kind === 'refuse' ? refusing(n, name) : quorate(n, name);
+    const store = kind === 'redis' ? { ...http, open: openRedisSession } : http;
     const addresses = kind === 'redis' ? urls.map((url) => redisAddress(url, name)) : urls;
     const [read, write] = [wayOf(store.reads, 'quorum'), wayOf(store.writes, 'quorum')];
     const explanations = new WeakMap<Operation, string>();

@@ -23,9 +23,7 @@ interface ChurnOptions extends ChurnLoad {
 export function addChurn(bench: Command): void {
   bench
     .command('churn')
-    .description(
-      'create, overwrite, delete and expire keys for an hour, and fail if memory, disk or times keep growing',
-    )
+    .description('check for an hour that memory, disk use and latency stop growing')
     .option('--minutes <count>', 'of churn', positive, 60)
     .option(
       '--part <bucket>',

@@ -24,11 +24,9 @@ export function metric(metrics: Metrics, name: string): number {
 
 const SENT = 'rpc_sent_bytes_total{';
 
-/** Returns the bytes sent between nodes, replies included, in all calls or in those of `methods`. */
-export function sentBytes(metrics: Metrics, methods?: readonly string[]): number {
-  const all = [...metrics.keys()].filter((name) => name.startsWith(SENT));
-  const names = methods?.map((method) => `${SENT}method="${method}"}`) ?? all;
-  return names.reduce((sum, name) => sum + metric(metrics, name), 0);
+/** Returns the bytes sent between nodes, replies included. */
+export function sentBytes(metrics: Metrics): number {
+  return [...metrics].reduce((sum, [name, bytes]) => (name.startsWith(SENT) ? sum + bytes : sum), 0);
 }
 
 const SETTLED_WITHIN_MS = 600_000;

@@ -2,86 +2,42 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import { isByZone, majorityOf, parseLevel } from '../../src/core/quorum/quorum-spec.ts';
 import type { Durability } from '../../src/platform/contracts/ports.ts';
 import { type Mix, YCSB } from '../load/operations.ts';
-import { type Distribution, GENERATORS, type GeneratorName } from '../report/bench-report.ts';
-import { termLines } from '../report/method.ts';
-import { httpAddress, type Peer, parsePeer } from '../stores/peer.ts';
-import { canScan } from '../stores/store.ts';
-import { TIMELINE_VALUES } from '../stores/timeline.ts';
+import { type Distribution, GENERATORS } from '../report/bench-report.ts';
 import { type RunnerOptions, WARMUP_REQUESTS } from './runner.ts';
 
 export interface BenchOptions extends RunnerOptions {
   /** Of a cluster that is there already. None: one is started. */
   readonly url: readonly string[];
-  readonly peer: readonly Peer[];
   readonly part: readonly Part[];
   readonly nodes: number;
   readonly n: number;
   readonly durability: Durability;
-  /** Of the clusters in the part `nodes`. */
-  readonly sizes: readonly number[];
   readonly r?: Quorum;
   readonly w?: Quorum;
   /** In percent. */
   readonly reads?: number;
-  readonly workload?: Mix | 'timeline';
+  readonly workload?: Mix;
   readonly distribution?: Distribution;
   readonly conflict?: 'siblings' | 'lww' | 'linearizable' | 'refuse';
-  /** Of the open loop, a second; left out, a quarter, half and three quarters of what the closed loop reached. */
+  /** Requests a second of an open loop. Default: a closed loop. */
   readonly rate?: number;
-  readonly generator: GeneratorName;
   readonly data?: string;
   readonly json?: string;
-  readonly html?: string;
   /** Print only the main figures. */
   readonly quick?: true;
 }
 
 type Quorum = number | 'one' | 'quorum' | 'all';
 
-/** What is asked of the cluster in question, and of those it is compared with, in this order. */
-export const SHARED_PARTS = ['main', 'open-loop', 'connections', 'ycsb', 'matrix', 'values'] as const;
-/** What needs clusters of its own, which follow. */
-export const OWN_PARTS = ['outage', 'durability', 'nodes', 'keys', 'costs'] as const;
+/** In the order of measurement. */
+const PARTS = ['main', 'ycsb', 'costs'] as const;
 
 /** `workload` is chosen by its own options, and runs alone. */
-export type Part = 'workload' | (typeof SHARED_PARTS)[number] | (typeof OWN_PARTS)[number];
+export type Part = 'workload' | (typeof PARTS)[number];
 
-const PARTS: readonly Part[] = [...SHARED_PARTS, ...OWN_PARTS];
-const DEFAULT_PARTS: readonly Part[] = ['main', 'open-loop'];
-/** The defaults of `--quick`: seven sides of 3 s, which leaves half a minute to start, fill and warm up the nodes. */
+/** The defaults of `--quick`: five sides of 3 s, which leaves over half a minute to start, fill and warm up the nodes. */
 const QUICK = { keys: 5000, seconds: 1, warmupRequests: 5000 } satisfies Partial<BenchOptions>;
-/** All clusters of the part `nodes` run at the same time. */
-const SIZES_NODES_MAX = 32;
-/** One is killed, the others must reach their quorums. */
-const OUTAGE_NODES_MIN = 3;
-/** A response ends after about 1 MiB of values, and must hold all those of a timeline's read. */
-const TIMELINE_VALUE_BYTES_MAX = 32_768;
-
-const HELP = `
-Parts:
-  main         PUT and GET in a closed loop, with quorums of a majority and of
-               one; also from memory, and against every peer
-  open-loop    the same at fixed rates; peers at half of their closed loop's
-  connections  1 to 256 connections
-  ycsb         YCSB A to F, and read-modify-write
-  matrix       half reads, half writes, for every r and w
-  values       100 bytes to 64 KiB
-  outage       second by second, while a node is killed and returns
-  durability   flush against os
-  nodes        clusters of the --sizes, all at once, with up to 10,000 keys
-  keys         10,000 to 1,000,000 keys
-  costs        disk, network and processor time of a PUT; memory; a restart
-  Parts with many rows take half of --seconds.
-
-Workloads:
-  a, b, c      50, 95 and 100 % reads; the rest are overwrites
-  d            95 % reads of the latest keys, 5 % inserts
-  e            95 % listings of 1 to 100 keys with their values, 5 % inserts
-  f            half reads, half read-modify-writes
-  timeline     appends to rooms, and listings of a room's latest ${TIMELINE_VALUES} values
-
---quick is short for --part main --keys ${QUICK.keys} --seconds ${QUICK.seconds} --warmup-requests ${QUICK.warmupRequests}.
-An https --url needs the cluster's secret in QUORATE_SECRET.`;
+const HELP_COLUMNS = 100;
 
 /** Options that several commands have: flags, help and parser. */
 const LOAD_OPTIONS = {
@@ -107,87 +63,68 @@ export function addLoadOptions(command: Command, defaults: LoadDefaults): Comman
     if (given.has(name)) command.option(flags, help, parse, given.get(name));
   }
   if (defaults.warmupRequests === undefined) return command;
-  return command.option('--warmup <seconds>', 'warm up each workload by time instead', whole(0, 600));
+  return command.option('--warmup <seconds>', 'warm up by time instead', whole(0, 600));
 }
-
-export const option = <T>(flags: string, help: string, parse: (text: string, earlier: T) => T, value?: T): Option =>
-  new Option(flags, help).argParser(parse).default(value);
 
 /** The options of `quorate bench`. Calls `run`, or ends the process with 2 and a line that says what was expected. */
 export function benchCommand(run: (options: BenchOptions) => Promise<void>): Command {
   const workload = [
-    option('--r <quorum>', 'replicas for a read: a number, one, quorum (default) or all', quorum),
-    option('--w <quorum>', 'replicas for a write, likewise', quorum),
-    option('--reads <percent>', 'share of reads; the rest are writes (default: 50)', whole(0, 100)),
-    option('--workload <name>', 'a YCSB workload, a to f, or timeline: see below', mixOf),
-    new Option('--distribution <name>', 'of the keys (default: uniform, or as in YCSB)').choices([
-      'uniform',
-      'zipfian',
-      'latest',
-    ]),
-    new Option('--conflict <kind>', 'of a bucket to create').choices(['siblings', 'lww', 'linearizable', 'refuse']),
+    new Option('--r <quorum>', 'replicas for a read: a number, one, quorum (default) or all').argParser(quorum),
+    new Option('--w <quorum>', 'replicas for a write, likewise').argParser(quorum),
+    new Option('--reads <percent>', 'share of reads; the rest are writes (default: 50)').argParser(whole(0, 100)),
+    new Option('--workload <letter>', 'a YCSB workload, a to f').argParser(mixOf),
+    new Option('--distribution <name>', 'of the keys').choices(['uniform', 'zipfian', 'latest']),
+    new Option('--conflict <kind>', 'of the bucket').choices(['siblings', 'lww', 'linearizable', 'refuse']),
+    new Option('--rate <perSecond>', 'send at this fixed rate, not as fast as possible').argParser(whole(1, 1e7)),
   ];
   const command = new Command('quorate bench')
-    .description(
-      `measure a cluster: one that is started for it on this machine, or one that is there\n\n${termLines('closed loop, sessions').trim()}`,
-    )
+    .description('Starts a cluster on this machine, and measures its throughput and latency.')
+    .configureHelp({ helpWidth: HELP_COLUMNS })
+    .addHelpOption(new Option('-h, --help').hideHelp())
+    .addOption(new Option('--quick', 'measure within a minute, and print a short table').implies(QUICK))
     .addOption(
-      new Option('--url <url>', 'drive this cluster instead of starting one; again for its other nodes')
+      new Option('--url <url>', 'measure a running cluster instead; again for its other nodes')
         .argParser(several(url))
         .implies({ generator: 'sessions' }),
     )
     .option(
-      '--peer <peer>',
-      'beside it, etcd=URL,... consul=URL,... or redis=HOST:PORT,...; again for more',
-      several(parsePeer),
-    )
-    .option(
       '--part <part>',
-      `what to measure; again for more (default: ${DEFAULT_PARTS.join(', ')})`,
+      'main (default: PUT and GET), ycsb, or costs (memory, disk, network)',
       several(partOf(PARTS)),
     )
-    .addOption(
-      new Option('--quick', 'measure reads and writes within a minute, and print a short table')
-        .implies(QUICK)
-        .conflicts('full'),
-    )
-    .option('--full', `everything: ${PARTS.join(', ')}`)
+    .option('--json <file>', 'write the report as JSON')
     .option('--nodes <count>', 'nodes to start', whole(1, 16), 3)
-    .option('--n <count>', 'copies of each key (default: 3, or the number of nodes)', whole(1, 16))
+    .option('--n <count>', 'replicas of each key (default: 3, or the number of nodes)', whole(1, 16))
     .addOption(new Option('--durability <mode>', 'of the nodes').choices(['flush', 'os']).default('flush'))
-    .option('--sizes <counts>', 'nodes of the clusters in --part nodes, with commas', sizes, [1, 3, 5, 7])
-    .option(
-      '--rate <perSecond>',
-      'of the open loop (default: 25, 50 and 75 % of the closed loop); makes one workload an open loop',
-      whole(1, 1e7),
-    )
     .option('--data <folder>', 'where nodes keep their data (default: a temporary folder)')
-    .addOption(
-      new Option('--generator <name>', 'what sends plain closed loops over HTTP; the built-in sessions send all else')
-        .choices(GENERATORS)
-        .default('autocannon', 'autocannon; with --url, and to compare stores, sessions'),
-    )
-    .option('--json <file>', 'where the report goes as JSON')
-    .option('--html <file>', 'where the report goes as a page')
-    .addHelpText('after', HELP)
+    .addOption(new Option('--generator <name>', 'of the load').choices(GENERATORS))
     .hook('preSubcommand', (parent, child) => warnIgnored(parent, `before ${child.name()}: put it after that`))
-    .allowExcessArguments(false);
-  addLoadOptions(command, DEFAULT_LOAD).optionsGroup('Options for one workload, instead of parts:');
-  for (const one of workload) command.addOption(one.conflicts(['part', 'full']));
-  return command.action(async (given: Partial<BenchOptions> & { nodes: number; full?: true }) => {
-    const options = { url: [], peer: [], part: [], n: Math.min(3, given.nodes), ...given } as BenchOptions;
-    const part = partsOf(command, options, given.full === true);
-    const isWorkload = workload.some((one) => one.attributeName() in given);
-    // A running cluster tells its n later.
-    const problem = workloadProblem(options, options.url.length === 0 ? options.n : undefined);
+    // An unknown command is then reported before its options.
+    .passThroughOptions()
+    .allowExcessArguments();
+  addLoadOptions(command, DEFAULT_LOAD).optionsGroup('One workload, instead of a part:');
+  for (const one of workload) command.addOption(one.conflicts('part'));
+  return command.action(async (given: Partial<BenchOptions> & { nodes: number }) => {
+    const options = { url: [], part: ['main'], n: Math.min(3, given.nodes), ...given } as BenchOptions;
+    const problem = commandProblem(command) ?? optionsProblem(options);
     if (problem !== undefined) command.error(`error: ${problem}`, { exitCode: 2 });
-    const chosen: readonly Part[] = isWorkload ? ['workload'] : part;
     if (options.url.length > 0) warnIgnored(command, 'with --url', ['nodes', 'n', 'durability', 'data']);
-    if (!chosen.includes('nodes')) warnIgnored(command, 'without --part nodes', ['sizes']);
-    if (!isWorkload && !part.includes('open-loop')) warnIgnored(command, 'without --part open-loop', ['rate']);
-    const isGeneratorNamed = givenOptions(command, ['generator']).length > 0;
-    await run({ ...options, part: chosen, ...(isGeneratorNamed && { isGeneratorNamed }) });
+    const isWorkload = workload.some((one) => one.attributeName() in given);
+    await run({ ...options, part: isWorkload ? ['workload'] : PARTS.filter((part) => options.part.includes(part)) });
   });
+}
+
+function commandProblem({ args: [name], commands }: Command): string | undefined {
+  if (name === undefined) return undefined;
+  return `unknown command '${name}': expected one of ${commands.map((one) => one.name()).join(', ')}`;
+}
+
+function optionsProblem(options: BenchOptions): string | undefined {
+  const { url: urls, part, nodes, n, workload, reads } = options;
+  if (workload !== undefined && reads !== undefined) return '--reads cannot be used with a YCSB workload';
+  if (urls.length === 0) return n > nodes ? `--n ${n} is more than --nodes ${nodes}` : quorumProblem(options, n);
+  // A running cluster tells its n later.
+  return part.includes('costs') ? '--part costs starts its own nodes, and cannot be used with --url' : undefined;
 }
 
 /** Returns the options on the command line, or those of them that have these names. */
@@ -205,10 +142,8 @@ export const replicasOf = (n: number, asked: Quorum = 'quorum'): number =>
   typeof asked === 'number' ? asked : { one: 1, quorum: majorityOf(n), all: n }[asked];
 
 /** Says why the workload cannot be measured with `n` replicas, if so. */
-export function workloadProblem(options: BenchOptions, n: number | undefined): string | undefined {
-  const { workload, conflict } = options;
-  const problem = workload === 'timeline' ? timelineProblem(options) : workload && ycsbProblem(workload, options);
-  if (problem !== undefined || n === undefined) return problem;
+export function quorumProblem(options: BenchOptions, n: number): string | undefined {
+  const { conflict } = options;
   const least = conflict === 'linearizable' || conflict === 'refuse' ? replicasOf(n) : 1;
   for (const name of ['r', 'w'] as const) {
     const [replicas, given] = [replicasOf(n, options[name]), `--${name} ${options[name]}`];
@@ -220,51 +155,16 @@ export function workloadProblem(options: BenchOptions, n: number | undefined): s
   return undefined;
 }
 
-function ycsbProblem({ scan }: Mix, { reads, peer }: BenchOptions): string | undefined {
-  if (reads !== undefined) return '--reads cannot be used with a YCSB workload';
-  const unable = scan > 0 ? peer.find(({ store }) => !canScan(store)) : undefined;
-  return unable && `--workload e scans ranges of keys, which --peer ${unable.store.name} cannot do`;
-}
-
-function timelineProblem({ peer: [peer], keys, value }: BenchOptions): string | undefined {
-  if (peer !== undefined) return `--workload timeline needs partition keys, which --peer ${peer.store.name} lacks`;
-  const reason = `--workload timeline reads ${TIMELINE_VALUES} values in one request`;
-  if (keys < TIMELINE_VALUES) return `${reason}: expected --keys ${TIMELINE_VALUES} or more`;
-  if (value > TIMELINE_VALUE_BYTES_MAX) return `${reason}: expected --value ${TIMELINE_VALUE_BYTES_MAX} or less`;
-  return undefined;
-}
-
 function quorum(text: string): Quorum {
   const level = parseLevel(text, 1);
   if (level !== undefined && !isByZone(level)) return level;
   throw new InvalidArgumentError('Expected a number of replicas, one, quorum or all.');
 }
 
-function mixOf(text: string): Mix | 'timeline' {
-  if (text === 'timeline') return text;
+function mixOf(text: string): Mix {
   const mix = YCSB.find(({ name }) => name === `YCSB ${text.toUpperCase()}`);
-  if (mix === undefined) throw new InvalidArgumentError('Expected a letter from a to f, or timeline.');
+  if (mix === undefined) throw new InvalidArgumentError('Expected a letter from a to f.');
   return mix;
-}
-
-function sizes(text: string): readonly number[] {
-  const all = [...new Set(text.split(',').map(whole(1, 16)))].sort((a, b) => a - b);
-  if (all.reduce((sum, nodes) => sum + nodes) <= SIZES_NODES_MAX) return all;
-  throw new InvalidArgumentError(`Expected at most ${SIZES_NODES_MAX} nodes in all, since they run at the same time.`);
-}
-
-/** In an order of their own, each once. Of everything, what cannot be asked is left out; what was named is refused. */
-function partsOf(command: Command, options: BenchOptions, isFull: boolean): readonly Part[] {
-  const { url: urls, part: named, nodes, n } = options;
-  const refuse = (why: string): never => command.error(`error: ${why}`, { exitCode: 2 });
-  const isAlien = (part: Part): boolean => urls.length > 0 && OWN_PARTS.some((own) => own === part);
-  const isTooSmall = (part: Part): boolean => part === 'outage' && nodes < OUTAGE_NODES_MIN;
-  const alien = named.filter(isAlien);
-  if (alien.length > 0) refuse(`--part ${alien.join(', ')} starts nodes of its own and goes without --url`);
-  if (named.some(isTooSmall)) refuse(`--part outage needs --nodes ${OUTAGE_NODES_MIN} or more`);
-  if (urls.length === 0 && n > nodes) refuse(`--n ${n} is more than --nodes ${nodes}`);
-  const asked = isFull ? PARTS : named.length > 0 ? named : options.quick ? ['main'] : DEFAULT_PARTS;
-  return PARTS.filter((part) => asked.includes(part) && !isAlien(part) && !isTooSmall(part));
 }
 
 export function several<T>(parse: (text: string) => T): (text: string, earlier?: readonly T[]) => readonly T[] {
@@ -279,10 +179,13 @@ export function partOf<T extends string>(parts: readonly T[]): (text: string) =>
   };
 }
 
+/** Without a path and credentials: the load generator sends neither. */
 export function url(text: string): string {
-  const address = httpAddress(text.replace(/^https:/, 'http:'));
-  if (address === undefined) throw new InvalidArgumentError('Expected http://host:port, or https://host:port.');
-  return text.startsWith('https:') ? address.replace('http:', 'https:') : address;
+  if (URL.canParse(text)) {
+    const { protocol, origin, pathname, search, username } = new URL(text);
+    if (/^https?:$/.test(protocol) && pathname === '/' && `${search}${username}` === '') return origin;
+  }
+  throw new InvalidArgumentError('Expected http://host:port, or https://host:port.');
 }
 
 /** Fractions are for trying the benchmark itself: so short a window measures nothing. */

@@ -1,34 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { GET, HALF_AND_HALF, PUT, READ_MODIFY_WRITE, YCSB } from '../load/operations.ts';
-import { newLatencies, percentileCurve, Recorder, recordMs } from '../load/recorder.ts';
+import { Recorder } from '../load/recorder.ts';
 import { aSample } from '../report/report-builders.ts';
-import { CONSUL } from '../stores/consul.ts';
-import { ETCD } from '../stores/etcd.ts';
-import { quorate } from '../stores/quorate.ts';
-import { redis } from '../stores/redis.ts';
-import { type Store, wayOf } from '../stores/store.ts';
-import { deviationsOf, kindOf, medianSample, orderOf, summaryOf } from './rounds.ts';
-
-describe('the kind of a workload', () => {
-  it.each<[string, Store, string[], string[]]>([
-    ['quorate of 3', quorate(3), ['GET r=3', 'GET r=2'], ['GET r=1']],
-    ['quorate of 5', quorate(5), ['GET r=5', 'GET r=4', 'GET r=3'], ['GET r=2', 'GET r=1']],
-    ['one copy', quorate(1), [], ['GET r=1']],
-    ['etcd', ETCD, ['linearizable range'], ['serializable range']],
-    ['consul', CONSUL, ['consistent read', 'default read'], ['stale read']],
-    ['redis', redis(3), ['GET at the primary'], ['GET']],
-  ])('follows from what a read is answered by: %s', (_name, store, agreed, local) => {
-    const labels = (kind: string) => store.reads.flatMap((way) => (kindOf(store, GET, way) === kind ? way.label : []));
-    expect([labels('agreed-read'), labels('local-read')]).toEqual([agreed, local]);
-  });
-
-  it('is a write for every PUT, and a mix for all else', () => {
-    const read = wayOf(ETCD.reads, 'one');
-    expect(kindOf(ETCD, PUT, read)).toBe('write');
-    for (const mix of [HALF_AND_HALF, READ_MODIFY_WRITE, ...YCSB]) expect(kindOf(ETCD, mix, read)).toBe('mix');
-  });
-});
+import { deviationsOf, medianSample, orderOf, summaryOf } from './rounds.ts';
 
 const counts = fc.integer({ min: 1, max: 12 });
 
@@ -79,21 +53,17 @@ async function roundOf(latenciesMs: readonly number[]): Promise<Recorder> {
   const times = [0, 1000];
   const recorder = new Recorder(1, () => times.shift() ?? 0);
   await recorder.turn(async () => {
-    for (const ms of latenciesMs) recorder.succeeded(1, ms, 'read');
+    for (const ms of latenciesMs) recorder.succeeded(ms, 'read');
   });
   return recorder;
 }
 
 describe('several rounds', () => {
-  it('have medians, the spread of the rate, the curve of all latencies, and the last timeline', async () => {
+  it('have medians, and the spread of the rate', async () => {
     const latencies = [[0.9], [0.1, 0.1, 0.1, 2], [0.5, 0.5, 0.5]];
-    const all = newLatencies();
-    for (const ms of latencies.flat()) recordMs(all, ms);
     expect(summaryOf(await Promise.all(latencies.map(roundOf)))).toMatchObject({
       median: { operationsPerS: 3, p50Ms: 0.5, reads: { p50Ms: 0.5 }, maxMs: 2, serverCpuUs: undefined },
       spread: { minPerS: 1, maxPerS: 4 },
-      percentiles: percentileCurve(all),
-      timeline: [{ operations: 3 }],
     });
   });
 

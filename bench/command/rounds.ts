@@ -1,10 +1,9 @@
 /** The order in which sides take their turns, and what their rounds say together. */
 import type { Generator } from '../load/measure.ts';
-import { GET, type Mix, PUT } from '../load/operations.ts';
-import { newLatencies, percentileCurve, type Recorder } from '../load/recorder.ts';
+import { GET, PUT } from '../load/operations.ts';
+import type { Recorder } from '../load/recorder.ts';
 import type { Sample, Series } from '../report/bench-report.ts';
 import { median, sum } from '../statistics.ts';
-import { type Store, type Way, wayOf } from '../stores/store.ts';
 
 /**
  * The order in which `count` measurements are made in a round: in a balanced Latin square (Williams, "Experimental
@@ -22,39 +21,26 @@ export function orderOf(count: number, round: number): readonly number[] {
   return isMirrored ? row.reverse() : row;
 }
 
-export function settingOf({ store, mix, read, write, ...load }: Generator['load']) {
+type Setting = Pick<
+  Series,
+  'workload' | 'loop' | 'connections' | 'keys' | 'valueBytes' | 'distribution' | 'generator' | 'r' | 'w'
+>;
+
+export function settingOf({ mix, read, write, ...load }: Generator['load']): Setting {
   const { loop, connections, keys, valueBytes, distribution, generator } = load;
-  return {
-    workload: mix === PUT ? write.label : mix === GET ? read.label : mix.name,
-    kind: kindOf(store, mix, read),
-    ...{ loop, connections, keys, valueBytes, distribution, generator, isRingAware: store.isRingAware },
-    r: mix.read + mix.scan + mix.readModifyWrite > 0 ? read.replicas : undefined,
-    w: mix.read < 1 ? write.replicas : undefined,
-  };
+  const setting = { loop, connections, keys, valueBytes, distribution, generator };
+  // The name of a single request has its quorum.
+  if (mix === PUT || mix === GET) return { ...setting, workload: (mix === PUT ? write : read).label };
+  const r = mix.read + mix.scan + mix.readModifyWrite > 0 ? read.replicas : undefined;
+  return { ...setting, workload: mix.name, r, w: mix.read < 1 ? write.replicas : undefined };
 }
 
-export function kindOf({ reads }: Pick<Store, 'reads'>, mix: Mix, { strength, replicas }: Way): Series['kind'] {
-  if (mix === PUT) return 'write';
-  if (mix !== GET) return 'mix';
-  if (strength === 'one' || replicas === 1) return 'local-read';
-  // A way with neither strength is Consul's default, which the leader answers, or has a number of replicas.
-  const majority = wayOf(reads, 'quorum').replicas ?? 1;
-  return strength === 'quorum' || replicas === undefined || replicas > majority ? 'agreed-read' : 'local-read';
-}
-
-/** Returns the medians of at least one round, their spread, the curve of all latencies, and the last timeline. */
+/** Returns the medians of at least one round, and their spread. */
 export function summaryOf(rounds: readonly Recorder[]) {
   const repetitions = rounds.map((round) => round.sample());
   const rates = repetitions.map(({ operationsPerS }) => operationsPerS);
-  const latencies = newLatencies();
-  for (const round of rounds) latencies.add(round.latencies);
-  return {
-    repetitions,
-    median: medianSample(repetitions),
-    percentiles: percentileCurve(latencies),
-    spread: { minPerS: Math.min(...rates), maxPerS: Math.max(...rates) },
-    timeline: rounds.at(-1)?.timeline() ?? [],
-  };
+  const spread = { minPerS: Math.min(...rates), maxPerS: Math.max(...rates) };
+  return { repetitions, median: medianSample(repetitions), spread };
 }
 
 /** Errors are added up and the maximum is the highest, since a median would hide those of a single round. */

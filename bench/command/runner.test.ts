@@ -29,7 +29,8 @@ it('lets the sides take several turns in each round, in changing order', async (
 it('divides the warm-up among the sides of a target, and neither counts nor repeats it', async () => {
   for (const _ of [1, 2]) await runner.run(['a', 'b'].map(side), { warmupRequests: 6, requests: 1, repetitions: 1 });
   expect(seen.join('')).toBe('aaabbbabab');
-  expect(runner.series[0]?.timeline).toMatchObject([{ operations: 1 }]);
+  const [{ operationsPerS = 0, seconds = 0 } = {}] = runner.series[0]?.repetitions ?? [];
+  expect(operationsPerS * seconds).toBeCloseTo(1);
 });
 
 it('keeps what it has measured, and stops its targets, if a side fails', async () => {

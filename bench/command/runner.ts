@@ -17,10 +17,8 @@ export interface Side extends Partial<Load> {
   readonly mix: Mix;
   /** Default: the name of the mix, or of its only request. */
   readonly workload?: string;
-  readonly section?: Section;
   /** Keys in each request. Rates, processor times and the warm-up count each as an operation. */
   readonly items?: number;
-  readonly events?: Series['events'];
   /** Wraps each measured turn, to prepare it or to do something beside it. */
   readonly around?: (turn: () => Promise<void>) => Promise<unknown>;
 }
@@ -43,8 +41,6 @@ export interface Pace {
 export interface RunnerOptions extends Pace, Pick<Load, 'keys' | 'connections' | 'generator'> {
   /** Bytes of a value. */
   readonly value: number;
-  /** The user has named the generator, so it also sends comparisons of stores if it can. */
-  readonly isGeneratorNamed?: boolean;
 }
 
 export const WARMUP_REQUESTS = 10_000;
@@ -98,7 +94,7 @@ export class Runner {
   readonly series: Series[] = [];
   readonly targets = new Map<string, TargetInfo>();
   costs: Costs | undefined;
-  /** The default of the next sides. */
+  /** Of the next sides. */
   section: Section = 'main';
   private readonly opened: Target[] = [];
   private readonly deferred: (() => Promise<void>)[] = [];
@@ -172,14 +168,6 @@ export class Runner {
     this.finished = [];
   }
 
-  /** Lets only sides with the same mix take turns, so that reads do not pay for the deferred work of writes. */
-  async runByMix(sides: readonly Side[], changes?: Partial<Pace>): Promise<readonly Series[]> {
-    const first = this.series.length;
-    const groups = [...new Set(sides.map(({ mix }) => mix))].map((mix) => sides.filter((side) => side.mix === mix));
-    for (const group of groups) await this.run(group, changes);
-    return this.series.slice(first);
-  }
-
   private async warmUp(entries: readonly Entry[], { warmup, warmupRequests = WARMUP_REQUESTS }: Pace): Promise<void> {
     const cold = entries.filter(({ identity }) => warmup !== undefined || !this.warm.has(identity));
     // In turns, because nodes that have idled for minutes are slow again.
@@ -239,21 +227,16 @@ export class Runner {
     for (const [i, entry] of entries.entries()) {
       const { side, setting, rounds } = entry;
       const ratios = side.target.info === entries[0]?.side.target.info ? ratiosOf(entry, entries) : [];
-      const { target, section = this.section, events = [] } = side;
-      this.targets.set(target.info.name, target.info);
-      this.series.push({ section, ...setting, ...summaryOf(rounds), deviation: deviations[i], ratios, events });
+      this.targets.set(side.target.info.name, side.target.info);
+      this.series.push({ section: this.section, ...setting, ...summaryOf(rounds), deviation: deviations[i], ratios });
     }
   }
 }
 
-const isStore = ({ target }: Side): boolean => target.info.store !== 'memory';
-
-/** By default, compared stores all get the sessions as their generator, because autocannon reconnects for each turn. */
+/** Compared stores all get the sessions as their generator, because autocannon reconnects for each turn. */
 function entriesOf(sides: readonly Side[], options: RunnerOptions): readonly Entry[] {
-  const entries = sides.map((side) => entryOf(side, options));
-  const stores = new Set(sides.filter(isStore).map(({ target }) => target.info));
-  if (stores.size < 2 || options.isGeneratorNamed) return entries;
-  return sides.map((side) => entryOf({ ...side, generator: 'sessions' }, options));
+  const isComparison = new Set(sides.map(({ target }) => target.info)).size > 1;
+  return sides.map((side) => entryOf(isComparison ? { ...side, generator: 'sessions' } : side, options));
 }
 
 /** Sends exactly the load to be measured. A warm-up by requests is a closed loop, and serves several settings. */
@@ -269,9 +252,9 @@ async function rehearse(entries: readonly Entry[], pace: Pace): Promise<void> {
 function ratiosOf(own: Entry, entries: readonly Entry[]): Series['ratios'] {
   const loadOf = ({ side, setting, generator: { load } }: Entry): string =>
     [load.mix.name, load.read.strength, load.write.strength, load.connections, side.items, setting.generator].join();
-  if (own.setting.loop.kind === 'open' || !isStore(own.side)) return [];
+  if (own.setting.loop.kind === 'open') return [];
   return entries
-    .filter((other) => isStore(other.side) && other.side.target.info !== own.side.target.info)
+    .filter((other) => other.side.target.info !== own.side.target.info)
     .filter((other) => loadOf(other) === loadOf(own))
     .flatMap(({ title, turns }) => {
       const ratio = ratioOf(batchRates(own.turns), batchRates(turns));

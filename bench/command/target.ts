@@ -8,11 +8,8 @@ import { accessTo } from '../cluster/operator.ts';
 import type { TargetInfo } from '../report/bench-report.ts';
 import { plural } from '../report/units.ts';
 import { configureBucket } from '../stores/configure-bucket.ts';
-import type { Peer } from '../stores/peer.ts';
-import { BUCKET, quorate, quorateAt, redisAddress, refusing, timelineStore } from '../stores/quorate.ts';
-import { redis } from '../stores/redis.ts';
+import { BUCKET, quorate, quorateAt, refusing } from '../stores/quorate.ts';
 import type { Store } from '../stores/store.ts';
-import { filledKey, TIMELINE_VALUES } from '../stores/timeline.ts';
 
 /** A store that is driven, and what is known of the processes that are it. */
 export interface Target {
@@ -51,6 +48,13 @@ export async function ownTarget(options: LocalClusterOptions): Promise<OwnTarget
   };
 }
 
+/** A store that is already listening. */
+interface Peer {
+  readonly store: Store;
+  /** Of its members: requests are spread over all of them. */
+  readonly addresses: readonly string[];
+}
+
 export async function runningTarget(addresses: readonly string[]): Promise<Target> {
   const store = await quorateAt(addresses[0] ?? '');
   return foreignTarget({ store, addresses }, `Quorate at ${plural(addresses.length, 'URL')}, n=${store.reads.length}`);
@@ -72,7 +76,7 @@ async function foreignTarget(peer: Peer, name: string): Promise<Target> {
 }
 
 /** As the first member says its version, and all members their durability: once when all say the same. */
-export async function infoOf({ store, addresses }: Peer, name: string): Promise<TargetInfo> {
+async function infoOf({ store, addresses }: Peer, name: string): Promise<TargetInfo> {
   const version = await store.versionOf(addresses[0] ?? '');
   const said = await Promise.all(addresses.map((address) => store.durabilityOf(address)));
   const durability = [...new Set(said)].join(', ');
@@ -94,23 +98,4 @@ export async function inBucket(target: Target, conflict: Conflict): Promise<Targ
   const [bucket, n, urls] = [`${BUCKET}-${conflict}`, target.store.reads.length, target.addresses()];
   await configureBucket(new QuorateClient(urls, accessTo(urls)), bucket, { conflict });
   return { ...target, store: conflict === 'refuse' ? refusing(n, bucket) : quorate(n, bucket) };
-}
-
-/** Returns the same cluster with a bucket that has partition keys. Rejects with the reason if it is refused. */
-export async function inTimeline(target: Target, conflict?: Conflict): Promise<Target> {
-  const bucket = `${BUCKET}${conflict ? `-${conflict}` : ''}~room`;
-  const client = new QuorateClient(target.addresses(), accessTo(target.addresses()));
-  try {
-    if (conflict) await configureBucket(client, bucket, { conflict });
-    await client.put(bucket, filledKey(0, TIMELINE_VALUES), '');
-  } catch (cause) {
-    const problem = `--workload timeline needs a bucket with partition keys, but cannot write to ${bucket}`;
-    throw new Error(`${problem}: ${messageOf(cause)}`, { cause });
-  }
-  return { ...target, store: timelineStore(target.store.reads.length, bucket) };
-}
-
-/** Returns the same cluster as Redis clients see one of its buckets. */
-export function overRedis(target: Target, bucket: string): Target {
-  return { ...target, store: redis(1), addresses: () => target.addresses().map((url) => redisAddress(url, bucket)) };
 }

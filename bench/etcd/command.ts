@@ -46,7 +46,7 @@ const GREEDY_WARMUP_S = 2;
 export function addEtcd(bench: Command): void {
   const command = bench
     .command('etcd')
-    .description('start etcd too, and compare rates, bulk writes, a frozen node and a greedy client')
+    .description('compare rates and latencies with etcd, also with a frozen node')
     .option('--etcd <program>', 'etcd 3.4 or later', 'etcd')
     .addOption(new Option('--greedy <part>', 'as in overload').choices(GREEDY_KINDS).default('batches'))
     .addOption(jsonOption())

@@ -74,8 +74,8 @@ export async function sendTraffic(
     const record = (dueMs: number, latencyMs: number, failure?: Failure): void =>
       void outcomes.push({ kind: kind.name, dueMs, latencyMs, failure });
     const recorder = {
-      succeeded: (dueMs: number, latencyMs: number) => record(dueMs, latencyMs),
-      failed: (dueMs: number, failure: Failure) => record(dueMs, performance.now() - dueMs, failure),
+      succeeded: (latencyMs: number, _: unknown, dueMs: number) => record(dueMs, latencyMs),
+      failed: (failure: Failure, dueMs: number) => record(dueMs, performance.now() - dueMs, failure),
     };
     const delayMs = (1000 * turn) / ratePerS;
     const schedule = {

@@ -2,27 +2,25 @@
 import { statfsSync, writeFileSync } from 'node:fs';
 import { tmpdir, totalmem } from 'node:os';
 import { join } from 'node:path';
-import { type Command, InvalidArgumentError, Option } from 'commander';
+import { type Command, InvalidArgumentError } from 'commander';
 import { parseBytes, SIZE_FORMS } from '../../src/platform/config/units.ts';
 import { Workspace } from '../../src/testing/workspace.ts';
 import { addLoadOptions } from '../command/options.ts';
 import { jsonOption } from '../command/scenario.ts';
 import { checkMachine } from '../report/machine.ts';
 import { machineText } from '../report/method.ts';
-import { newOrigin, PACKAGE_ROOT } from '../report/origin.ts';
+import { newOrigin } from '../report/origin.ts';
 import { announce, liveLine } from '../report/progress.ts';
 import { expectWritable, jsonReport } from '../report/report-file.ts';
 import { count, decimalBytes, times } from '../report/units.ts';
 import { evict } from './page-cache.ts';
-import { kvrocks, type Program, quorateIn, withServer } from './server.ts';
+import { configureNode, withServer } from './server.ts';
 import { type Loaded, measureLoad, measureRestarted, type Plan, type Restarted } from './stages.ts';
 import { loadedText, restartedText } from './text.ts';
 
 interface LargeOptions extends Omit<Plan, 'keys'> {
   readonly size?: number;
   readonly data?: string;
-  readonly upgradeFrom?: string;
-  readonly kvrocks?: string;
   readonly json?: string;
 }
 
@@ -36,15 +34,13 @@ const DISK = { factor: 2, bytesPerKey: 100, reserveBytes: 1e9 };
 export function addLarge(bench: Command): void {
   const command = bench
     .command('large')
-    .description('load one node with more data than memory, kill it, and measure its start, reads and writes')
+    .description('measure one node with more data than memory, also after kill -9')
     .option(
       '--size <bytes>',
       `of all values, such as 500MiB or 40GiB (default: ${TIMES_MEMORY} times the memory)`,
       size,
     )
     .option('--data <folder>', 'where the node keeps its data (default: a temporary folder)')
-    .option('--upgrade-from <folder>', 'measure the Quorate in this folder, then upgrade its node to this one')
-    .addOption(new Option('--kvrocks <program>', 'measure Kvrocks instead').conflicts('upgradeFrom'))
     .addOption(jsonOption())
     .action(large);
   addLoadOptions(command, { value: 16_000, connections: 64, seconds: 30 });
@@ -54,7 +50,7 @@ async function large(options: LargeOptions): Promise<void> {
   const { data = tmpdir(), json } = options;
   const plan = planOf(options, data);
   await expectWritable(json);
-  announce(plan.keys / LOADED_PER_S + (options.upgradeFrom ? 2 : 1) * (60 + 8 * plan.seconds));
+  announce(plan.keys / LOADED_PER_S + 60 + 8 * plan.seconds);
   const machine = await checkMachine(data);
   if (machine.isDiskInMemory) throw new Error(`${data} is in memory: give --data a folder on a disk`);
   const share = times((plan.keys * plan.value) / totalmem());
@@ -69,17 +65,16 @@ async function large(options: LargeOptions): Promise<void> {
     if (json !== undefined) writeFileSync(json, jsonReport({ ...origin, machine, ...plan, stages }));
   };
   try {
-    const programs = await programsOf(options, workspace.folder);
-    const [first] = programs;
     await expectEviction(workspace.folder);
     process.stdout.write(`${machineText(machine)}\n${setup}\n`);
-    report(first.name, await withServer(first, workspace, 'SIGKILL', (server) => measureLoad(server, plan)));
-    for (const program of programs) {
-      liveLine(`starting ${program.name} with a cold cache`);
-      await evict(workspace.folder);
-      const found = await withServer(program, workspace, 'SIGTERM', (server) => measureRestarted(server, plan));
-      report(`${program.name}, after ${program === first ? 'kill -9' : 'the upgrade'}`, found);
-    }
+    const address = await configureNode(workspace.folder);
+    report('Load', await withServer(address, workspace, 'SIGKILL', (server) => measureLoad(server, plan)));
+    liveLine('starting with a cold cache');
+    await evict(workspace.folder);
+    report(
+      'After kill -9',
+      await withServer(address, workspace, 'SIGTERM', (server) => measureRestarted(server, plan)),
+    );
   } finally {
     await workspace.remove();
   }
@@ -98,14 +93,6 @@ function planOf({ size = TIMES_MEMORY * totalmem(), value, connections, seconds 
   if (free >= needed) return { keys, value, connections, seconds };
   const problem = `${decimalBytes(size)} of values need ${decimalBytes(needed)} of disk space`;
   throw new Error(`${problem}, but ${data} has ${decimalBytes(free)} free: lower --size, or give another --data`);
-}
-
-/** Returns the programs that use the folder, in their order. */
-async function programsOf(options: LargeOptions, folder: string): Promise<readonly [Program, ...Program[]]> {
-  if (options.kvrocks !== undefined) return [await kvrocks(options.kvrocks)];
-  const programIn = await quorateIn(folder);
-  const own = programIn(PACKAGE_ROOT);
-  return options.upgradeFrom === undefined ? [own] : [programIn(options.upgradeFrom), own];
 }
 
 /** Fails before the load, rather than after it. */

@@ -1,4 +1,4 @@
-/** What is measured in one life of a server: first the load, and after each restart, the requests. */
+/** What is measured in one life of a server: first the load, and after the restart, the requests. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { folderBytes } from '../cluster/folder-size.ts';
 import { diskWrites, memoryOf, ProcessMeter, readings } from '../cluster/process-meter.ts';
@@ -8,6 +8,7 @@ import { type Load, measure } from '../load/measure.ts';
 import { GET, keyName, type Mix, PUT } from '../load/operations.ts';
 import { liveLine } from '../report/progress.ts';
 import { count } from '../report/units.ts';
+import { quorate } from '../stores/quorate.ts';
 import type { Operation } from '../stores/store.ts';
 import { readThrough } from './page-cache.ts';
 import type { Server } from './server.ts';
@@ -75,7 +76,6 @@ export async function measureRestarted(server: Server, plan: Plan) {
   await warmUp(server, plan);
   for (const one of plans) rows.push(await rowOf('after the start', GET, server, one));
   const backgroundBytesPerS = await untilQuiet(server, plan, 'readBytes');
-  // Otherwise a store that reads its files after a start would have a fuller cache than one that does not.
   liveLine('filling the page cache');
   await readThrough(server.folder);
   for (const mix of [GET, PUT]) for (const one of plans) rows.push(await rowOf('full cache', mix, server, one));
@@ -92,7 +92,7 @@ async function rowOf(phase: string, mix: Mix, server: Server, plan: Plan) {
     measure({ ...load, ...HOT_KEY }, { seconds }),
   ]);
   const memoryBytes = memoryOf([server.pid]);
-  // The bytes of a write include those of its checkpoint or compaction.
+  // The bytes of a write include those of its checkpoint.
   const backgroundBytesPerS = mix === GET ? 0 : await untilQuiet(server, plan, 'writtenBytes');
   const [used, diskAfter, succeeded] = [meter.used(), diskWrites(server.folder), found.latencies.count];
   const written = diskBefore === undefined || diskAfter === undefined ? used?.writtenBytes : diskAfter - diskBefore;
@@ -101,9 +101,17 @@ async function rowOf(phase: string, mix: Mix, server: Server, plan: Plan) {
   return { name, connections, uniform: found.sample(), hot: hot.sample(), backgroundBytesPerS, ...bytes };
 }
 
-/** Uses the same load generator for every store and value size. */
-function loadOf({ store, address }: Server, { keys, value, connections }: Plan): Load {
-  return { store, addresses: [address], mix: GET, keys, valueBytes: value, connections, generator: 'sessions' };
+/** Uses the same load generator for every value size. */
+function loadOf({ address }: Server, { keys, value, connections }: Plan): Load {
+  return {
+    store: quorate(1),
+    addresses: [address],
+    mix: GET,
+    keys,
+    valueBytes: value,
+    connections,
+    generator: 'sessions',
+  };
 }
 
 /** Reads only the hot key, which lets V8 optimize the code, but leaves the cache cold. */

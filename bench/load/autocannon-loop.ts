@@ -84,8 +84,8 @@ function drive(
     const nowMs = performance.now();
     const failure = failureOf(step, nowMs - sentMs);
     source.ended(operation);
-    if (failure === undefined) recorder.succeeded(startMs, nowMs - startMs, operation.kind);
-    else recorder.failed(startMs, failure);
+    if (failure === undefined) recorder.succeeded(nowMs - startMs, operation.kind);
+    else recorder.failed(failure);
   };
   // A client goes on without a response only after a timeout or a broken connection.
   const endUnanswered = (): void =>

@@ -13,8 +13,6 @@ it.each([
   ['batches', '"op":"put"', 1000],
   ['puts', 'PUT of 100 bytes', 1],
   ['large', 'PUT of 1000000 bytes', 1],
-  ['patches', 'PATCH of', 1],
-  ['patch-batches', '"op":"patch"', 100],
 ] as const)('a greedy client sends %s to Quorate, and counts a 429 once', async (kind, part, times) => {
   let sent = '';
   const server = await testServer(async (request, response) => {

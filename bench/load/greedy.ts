@@ -1,7 +1,6 @@
 /** Clients that take all that they can get. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { inBatches } from '../stores/batches.ts';
-import { DOCUMENTS, patchedDocuments } from '../stores/documents.ts';
 import type { Store } from '../stores/store.ts';
 import type { Load } from './measure.ts';
 import { PUT } from './operations.ts';
@@ -11,17 +10,13 @@ const BACKOFF_MS = 100;
 
 /** In the order of measurement. Large values come last, because they replace the values that listings read. */
 export const GREEDY_KINDS = ['listings', 'pages', 'batches', 'puts', 'large'] as const;
-/** etcd has nothing like them. */
-export const PATCH_KINDS = ['patches', 'patch-batches'] as const;
-export type GreedyKind = (typeof GREEDY_KINDS | typeof PATCH_KINDS)[number];
+export type GreedyKind = (typeof GREEDY_KINDS)[number];
 
 interface Requests extends Partial<Load> {
   readonly title: string;
   readonly connections: number;
   /** The values in a listing. Without it, the client writes. */
   readonly limit?: number;
-  /** The patches in a request. */
-  readonly patches?: number;
 }
 
 export const GREEDY: Readonly<Record<GreedyKind, Requests>> = {
@@ -30,8 +25,6 @@ export const GREEDY: Readonly<Record<GreedyKind, Requests>> = {
   batches: { title: 'batches of 1,000 puts', connections: 24 },
   puts: { title: 'small puts', connections: 1500 },
   large: { title: 'values of 1 MB', connections: 48, valueBytes: 1e6, keys: 200 },
-  patches: { title: 'patches of 64 KiB values', connections: 128, patches: 1, keys: DOCUMENTS },
-  'patch-batches': { title: 'batches of 100 such patches', connections: 12, patches: 100, keys: DOCUMENTS },
 };
 
 export type GreedyOptions = Pick<Load, 'addresses' | 'keys' | 'valueBytes' | 'timeoutMs'>;
@@ -53,8 +46,6 @@ export function greedyLoad(kind: GreedyKind, store: Store, options: GreedyOption
 }
 
 function storeFor(kind: GreedyKind, store: Store, keys: number): Store {
-  const { patches } = GREEDY[kind];
-  if (patches !== undefined) return patchedDocuments(store.writes.length, patches);
   return kind === 'batches'
     ? inBatches(store, store.name === 'etcd' ? 'a transaction' : 'JSON', BULK_KEYS, keys)
     : store;

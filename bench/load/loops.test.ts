@@ -111,12 +111,11 @@ describe('a store that pauses', () => {
     const never = new TestStore(() => new Promise((resolve) => setTimeout(() => resolve('timeout'), 500)));
     const options = optionsOf(never, ['a'], { kind: 'open', ratePerS: RATE_PER_S });
     const found = await measure({ ...options, timeoutMs: 100 }, { seconds: 1 });
-    const [sample, timeline] = [found.sample(), found.timeline()];
+    const sample = found.sample();
     expect(sample.operationsPerS).toBe(0);
     const { timeout = 0, 'not-sent': notSent = 0 } = sample.errors;
     expect(timeout + notSent).toBe(RATE_PER_S);
     expect(notSent).toBeGreaterThan(timeout);
-    expect(timeline.map(({ errors }) => errors)).toEqual([RATE_PER_S]);
   });
 });
 

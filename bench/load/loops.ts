@@ -1,10 +1,14 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Failure } from '../stores/store.ts';
+import type { Failure, OperationKind } from '../stores/store.ts';
 import type { DrawnOperation, OperationSource } from './operations.ts';
-import type { Recorder as FullRecorder } from './recorder.ts';
 
 type Client = { run(operation: DrawnOperation): Promise<Failure | undefined> };
-type Recorder = Pick<FullRecorder, 'succeeded' | 'failed'>;
+
+/** `startMs`: when the operation began, or in an open loop, when it was due. */
+interface Recorder {
+  succeeded(latencyMs: number, kind: OperationKind, startMs: number): void;
+  failed(why: Failure, startMs: number): void;
+}
 
 /** A closed loop ends with the first of these limits. */
 export interface Extent {
@@ -18,8 +22,8 @@ async function next(client: Client, source: OperationSource, recorder: Recorder,
   const operation = source.next();
   const failure = await client.run(operation);
   source.ended(operation);
-  if (failure === undefined) recorder.succeeded(startMs, performance.now() - startMs, operation.kind);
-  else recorder.failed(startMs, failure);
+  if (failure === undefined) recorder.succeeded(performance.now() - startMs, operation.kind, startMs);
+  else recorder.failed(failure, startMs);
 }
 
 /**
@@ -31,14 +35,12 @@ export async function closedLoop(
   source: OperationSource,
   recorder: Recorder,
   { seconds = Number.POSITIVE_INFINITY, requests = Number.POSITIVE_INFINITY, signal }: Extent,
-  thinkMs = 0,
 ): Promise<void> {
   const endMs = performance.now() + 1000 * seconds;
   let left = requests;
   const oneByOne = async (client: Client): Promise<void> => {
     for (let nowMs = performance.now(); nowMs < endMs && left-- > 0 && !signal?.aborted; nowMs = performance.now()) {
       await next(client, source, recorder, nowMs);
-      if (thinkMs > 0) await pause(thinkMs);
     }
   };
   await Promise.all(clients.map(oneByOne));
@@ -86,7 +88,7 @@ export async function openLoop(
     const nowMs = performance.now();
     const due = dueBy(schedule, nowMs);
     while (sent < due && nowMs - intendedMs(schedule, sent) > giveUpMs) {
-      recorder.failed(intendedMs(schedule, sent++), 'not-sent');
+      recorder.failed('not-sent', intendedMs(schedule, sent++));
     }
     while (sent < due) {
       const client = free.shift();

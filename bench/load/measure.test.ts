@@ -5,15 +5,13 @@ import { systemClock } from '../../src/platform/system/system-clock.ts';
 import { systemRandom } from '../../src/platform/system/system-random.ts';
 import { DEFAULT_HTTP_LIMITS } from '../../src/server/http/http-limits.ts';
 import { createHttpServer } from '../../src/server/http/server.ts';
-import { MemoryNodeApi } from '../../src/testing/memory-node-api.ts';
+import { MemoryNodeApi } from '../../test/support/memory-node-api.ts';
 import { GENERATORS } from '../report/bench-report.ts';
-import { CONSUL } from '../stores/consul.ts';
 import { ETCD } from '../stores/etcd.ts';
 import { quorate, quorateAt } from '../stores/quorate.ts';
-import { redis } from '../stores/redis.ts';
 import { testServer } from '../stores/test-server.ts';
 import { fill } from './fill.ts';
-import { generatorOf, type Load, measure, measureDuring } from './measure.ts';
+import { generatorOf, type Load, measure } from './measure.ts';
 import { GET, type Mix, PUT, READ_MODIFY_WRITE, YCSB } from './operations.ts';
 import { TestStore } from './test-store.ts';
 
@@ -46,9 +44,9 @@ describe('a server that answers from memory', () => {
   });
   afterAll(() => stop());
 
-  it.each(GENERATORS)('gets no load from %s for work that ends before the first connection', async (generator) => {
-    const [sample, result] = await measureDuring({ ...optionsOf(PUT, address), generator }, async () => 'done');
-    expect([sample.operationsPerS, result]).toEqual([0, 'done']);
+  it.each(GENERATORS)('gets no load from %s if it is stopped before the first connection', async (generator) => {
+    const found = await measure({ ...optionsOf(PUT, address), generator }, { signal: AbortSignal.abort() });
+    expect(found.latencies.count).toBe(0);
   });
 
   it('tells its version, its copies of a key and its durability', async () => {
@@ -76,14 +74,11 @@ describe('a server that answers from memory', () => {
 
 it.each<[string, Partial<Load>]>([
   ['autocannon', {}],
-  ['autocannon', { store: CONSUL }],
   ['sessions', { store: ETCD }],
   ['sessions', { valueBytes: 1024 }],
   ['sessions', { generator: 'sessions' }],
   ['sessions', { mix: READ_MODIFY_WRITE }],
   ['sessions', { loop: { kind: 'open', ratePerS: 1 } }],
-  ['sessions', { store: redis(1) }],
-  ['sessions', { thinkMs: 1 }],
   ['sessions', { operate: async () => undefined }],
   ['sessions', { addresses: ['https://127.0.0.1:1'] }],
 ])('chooses %s for load %#', (generator, changes) => {

@@ -1,5 +1,5 @@
 /** The load generator. */
-import type { Distribution, GeneratorName, Loop, Sample } from '../report/bench-report.ts';
+import type { Distribution, GeneratorName, Loop } from '../report/bench-report.ts';
 import { type Failure, type HttpDialect, randomValues, type Store, type Way, wayOf } from '../stores/store.ts';
 import { runAutocannon } from './autocannon-loop.ts';
 import { type Client, clientsOf, connectAll, reachable } from './client.ts';
@@ -22,10 +22,6 @@ export interface Load {
   readonly distribution?: Distribution;
   /** Each request's deadline. */
   readonly timeoutMs?: number;
-  /** How long a request of an open loop waits for a free connection. Default: until its deadline. */
-  readonly giveUpMs?: number;
-  /** The pause of a closed loop's client after each response. */
-  readonly thinkMs?: number;
   /** Default: autocannon. The sessions send every load that it cannot. */
   readonly generator?: GeneratorName | undefined;
   /** Runs, and is timed, instead of `client.run(operation)`. */
@@ -43,7 +39,7 @@ export type Generator = ReturnType<typeof generatorOf>;
 
 /** Sends one load in any number of turns, and keeps its connections between them. */
 export function generatorOf(given: Load) {
-  const { store, addresses, mix, keys, call, operate = call, timeoutMs = TIMEOUT_MS, giveUpMs = timeoutMs } = given;
+  const { store, addresses, mix, keys, call, operate = call, timeoutMs = TIMEOUT_MS } = given;
   const { read = wayOf(store.reads, 'quorum'), write = wayOf(store.writes, 'quorum') } = given;
   const dialect = autocannonDialect(given);
   const generator: GeneratorName = dialect === undefined ? 'sessions' : 'autocannon';
@@ -68,8 +64,8 @@ export function generatorOf(given: Load) {
       const senders = operate ? clients.map((one) => ({ run: (next: DrawnOperation) => operate(next, one) })) : clients;
       await recorder.turn((startMs) =>
         loop.kind === 'closed'
-          ? closedLoop(senders, source, recorder, extent, load.thinkMs)
-          : openLoop(senders, source, recorder, { ...loop, startMs, lengthMs: 1000 * seconds }, giveUpMs),
+          ? closedLoop(senders, source, recorder, extent)
+          : openLoop(senders, source, recorder, { ...loop, startMs, lengthMs: 1000 * seconds }, timeoutMs),
       );
       return recorder;
     },
@@ -86,8 +82,8 @@ export function generatorOf(given: Load) {
  * verify certificates, so it must not get the token of a secured cluster.
  */
 function autocannonDialect(load: Load): HttpDialect | undefined {
-  const { generator = 'autocannon', loop = CLOSED, store, addresses, mix, thinkMs, operate, call } = load;
-  const isPlain = loop.kind === 'closed' && mix.readModifyWrite === 0 && !thinkMs && !operate && !call;
+  const { generator = 'autocannon', loop = CLOSED, store, addresses, mix, operate, call } = load;
+  const isPlain = loop.kind === 'closed' && mix.readModifyWrite === 0 && !operate && !call;
   const isSecured = addresses.some((address) => address.startsWith('https:'));
   const isSmall = load.valueBytes <= AUTOCANNON_VALUE_BYTES_MAX;
   return generator === 'autocannon' && isPlain && isSmall && !isSecured ? store.dialect : undefined;
@@ -97,11 +93,4 @@ function autocannonDialect(load: Load): HttpDialect | undefined {
 export function measure(load: Load, extent: Extent, recorder?: Recorder): Promise<Recorder> {
   const generator = generatorOf(load);
   return generator.run(extent, recorder).finally(generator.disconnect);
-}
-
-/** Sends a load in a closed loop until `work` has ended. */
-export async function measureDuring<T>(load: Load, work: () => Promise<T>): Promise<readonly [Sample, T]> {
-  const end = new AbortController();
-  const [found, result] = await Promise.all([measure(load, { signal: end.signal }), work().finally(() => end.abort())]);
-  return [found.sample(), result];
 }

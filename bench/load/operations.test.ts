@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { filledKey } from '../stores/timeline.ts';
 import {
   GET,
   keyName,
@@ -8,7 +7,6 @@ import {
   operationSource,
   PUT,
   READ_MODIFY_WRITE,
-  timeline,
   YCSB,
 } from './operations.ts';
 import { seeded } from './test-random.ts';
@@ -40,29 +38,6 @@ describe('the operations of a mix', () => {
   it('are of keys that were filled', () => {
     const source = sourceOf(PUT);
     for (let i = 0; i < 1000; i++) expect(source.next().key).toMatch(/^key-\d\d?$/);
-  });
-});
-
-describe('a timeline', () => {
-  it.each([
-    [20, 1],
-    [5010, 250],
-    [100_000, 1000],
-  ])('of %i keys reads and appends to %i rooms, each filled with enough for a read', (keys, rooms) => {
-    const roomIn = (key: string): string => key.replace(/\/.*/, '/');
-    const filled = new Map<string, string[]>();
-    for (let i = 0; i < keys; i++) {
-      const key = filledKey(i, keys);
-      filled.set(roomIn(key), [...(filled.get(roomIn(key)) ?? []), key]);
-    }
-    expect(filled.size).toBe(rooms);
-    expect([...filled.values()].filter(({ length }) => length < 20)).toEqual([]);
-    const source = operationSource(timeline(50), 'uniform', keys, seeded(1));
-    const drawn = Array.from({ length: 2 * DRAWS }, () => source.next());
-    const keysOf = (kind: string) => drawn.filter((one) => one.kind === kind).map(({ key }) => key);
-    expect(new Set(keysOf('scan'))).toEqual(new Set(filled.keys()));
-    expect(new Set(keysOf('insert').map(roomIn))).toEqual(new Set(filled.keys()));
-    expect(keysOf('insert').filter((key) => filled.get(roomIn(key))?.some((old) => old >= key))).toEqual([]);
   });
 });
 

@@ -1,6 +1,5 @@
 import type { Distribution } from '../report/bench-report.ts';
 import type { Operation, OperationKind } from '../stores/store.ts';
-import { appendedKey, roomOf, TIMELINE_VALUES } from '../stores/timeline.ts';
 import { hash, type KeyChooser, latest, scrambledZipfian, uniform } from './key-chooser.ts';
 
 /** Which operations a workload is made of: shares of one. An insert is of a new key. */
@@ -12,25 +11,17 @@ export interface Mix {
   readonly scan: number;
   readonly readModifyWrite: number;
   readonly distribution: Distribution;
-  /** A scan reads the latest values of a room, and an insert appends to one. */
-  readonly isTimeline?: true;
 }
 
 const NONE = { read: 0, update: 0, insert: 0, scan: 0, readModifyWrite: 0, distribution: 'uniform' } as const;
 
 export const PUT: Mix = { ...NONE, name: 'PUT', update: 1 };
-export const CREATE: Mix = { ...NONE, name: 'PUT of new keys', insert: 1 };
 export const GET: Mix = { ...NONE, name: 'GET', read: 1 };
 export const HALF_AND_HALF: Mix = { ...NONE, name: 'half reads, half writes', read: 0.5, update: 0.5 };
 export const READ_MODIFY_WRITE: Mix = { ...NONE, name: 'read-modify-write', readModifyWrite: 1 };
 
 export function readsAndWrites(readPercent: number): Mix {
   return { ...NONE, name: `${readPercent} % reads`, read: readPercent / 100, update: 1 - readPercent / 100 };
-}
-
-export function timeline(readPercent: number): Mix {
-  const { name, read: scan, update: insert } = readsAndWrites(readPercent);
-  return { ...NONE, name: `timeline, ${name}`, scan, insert, isTimeline: true };
 }
 
 /** Cooper et al., "Benchmarking cloud serving systems with YCSB", SoCC 2010, table 2; F is from its distribution. */
@@ -54,7 +45,7 @@ export type OperationSource = ReturnType<typeof operationSource>;
 
 /** Draws operations for all connections of a run. `keys`: so many were written before. */
 export function operationSource(
-  { read, update, insert, scan, isTimeline }: Mix,
+  { read, update, insert, scan }: Mix,
   distribution: Distribution,
   keys: number,
   random: () => number,
@@ -85,8 +76,6 @@ export function operationSource(
     next(): DrawnOperation {
       const kind = nextKind();
       const number = kind === 'insert' ? nextInsert++ : choose();
-      if (isTimeline && kind === 'scan') return { kind, number, limit: TIMELINE_VALUES, key: roomOf(number, keys) };
-      if (isTimeline) return { kind, number, key: appendedKey(number, keys, tag) };
       const limit = kind === 'scan' ? 1 + Math.floor(random() * SCAN_KEYS_MAX) : undefined;
       return { kind, number, limit, key: nameOf(number) };
     },

@@ -4,16 +4,15 @@ import { Recorder } from './recorder.ts';
 it('adds up its turns without the time between them, and keeps reads and writes apart', async () => {
   const times = [1000, 3000, 9000, 9500];
   const recorder = new Recorder(10, () => times.shift() ?? 0);
-  await recorder.turn(async () => recorder.succeeded(1100, 1, 'scan'));
+  await recorder.turn(async () => recorder.succeeded(1, 'scan'));
   await recorder.turn(async () => {
-    recorder.succeeded(9100, 2, 'update');
-    for (const why of ['503', 'timeout', '503']) recorder.failed(9200, why);
+    recorder.succeeded(2, 'update');
+    for (const why of ['503', 'timeout', '503']) recorder.failed(why);
   });
   recorder.serverCpuUs = 600;
   const sample = recorder.sample();
   expect(sample).toMatchObject({ seconds: 2.5, operationsPerS: 8, serverCpuUs: 30, errors: { '503': 2, timeout: 1 } });
   expect(sample).toMatchObject({ p50Ms: 1, maxMs: 2, reads: { p99Ms: 1 }, writes: { p50Ms: 2 } });
-  expect(recorder.timeline().map(({ operations, errors }) => `${operations}/${errors}`)).toEqual(['1/0', '0/0', '1/3']);
 });
 
 it('may have recorded nothing', () => {

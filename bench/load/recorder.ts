@@ -1,5 +1,5 @@
 import { createHistogram, type RecordableHistogram } from 'node:perf_hooks';
-import type { Sample, TimelinePoint } from '../report/bench-report.ts';
+import type { Sample } from '../report/bench-report.ts';
 import type { Failure, OperationKind } from '../stores/store.ts';
 
 /**
@@ -17,7 +17,6 @@ export class Recorder {
   private readonly reads = newLatencies();
   private readonly writes = newLatencies();
   private readonly errors: Record<Failure, number> = {};
-  private readonly seconds: { errors: number; readonly latencies: RecordableHistogram }[] = [];
 
   /** `items`: the operations in each request. */
   constructor(
@@ -34,24 +33,13 @@ export class Recorder {
     this.clientCpuUs += user + system;
   }
 
-  /** `startMs`: when the operation began, or in an open loop, when it was due. */
-  succeeded(startMs: number, latencyMs: number, kind?: OperationKind): void {
+  succeeded(latencyMs: number, kind?: OperationKind): void {
     recordMs(this.latencies, latencyMs);
     if (kind !== undefined) recordMs(kind === 'read' || kind === 'scan' ? this.reads : this.writes, latencyMs);
-    recordMs(this.secondOf(startMs).latencies, latencyMs);
   }
 
-  failed(startMs: number, why: Failure): void {
-    this.secondOf(startMs).errors++;
+  failed(why: Failure): void {
     this.errors[why] = (this.errors[why] ?? 0) + 1;
-  }
-
-  timeline(): TimelinePoint[] {
-    return Array.from(this.seconds, (found, second) => {
-      // A second in which no operation began is a hole in the array.
-      const { errors, latencies } = found ?? newSecond();
-      return { second, operations: latencies.count, errors, ...mainPercentiles(latencies) };
-    });
   }
 
   sample(): Sample {
@@ -72,22 +60,15 @@ export class Recorder {
       clientCpuUs: count === 0 ? 0 : this.clientCpuUs / count,
     };
   }
-
-  private secondOf(startMs: number) {
-    const second = Math.floor((this.elapsedMs + startMs - this.turnStartMs) / 1000);
-    this.seconds[second] ??= newSecond();
-    return this.seconds[second];
-  }
 }
 
-const newSecond = () => ({ errors: 0, latencies: newLatencies(2) });
 const mainPercentiles = (of: RecordableHistogram) => ({ p50Ms: percentileMs(of, 50), p99Ms: percentileMs(of, 99) });
 
 /** Beyond it, a latency is recorded as this. */
 const HIGHEST_MS = 120_000;
 
-export function newLatencies(significantDigits: 2 | 3 = 3): RecordableHistogram {
-  return createHistogram({ lowest: 1, highest: HIGHEST_MS * 1000, figures: significantDigits });
+export function newLatencies(): RecordableHistogram {
+  return createHistogram({ lowest: 1, highest: HIGHEST_MS * 1000, figures: 3 });
 }
 
 export function recordMs(latencies: RecordableHistogram, ms: number): void {
@@ -96,17 +77,4 @@ export function recordMs(latencies: RecordableHistogram, ms: number): void {
 
 export function percentileMs(latencies: RecordableHistogram, percentile: number): number {
   return latencies.count === 0 ? 0 : latencies.percentile(percentile) / 1000;
-}
-
-/** The tens to 90, the ones to 99, the tenths to 99.9 and so on. */
-const PERCENTILES: readonly number[] = [0, 1, 2, 3, 4, 5].flatMap((decade) =>
-  [9, 8, 7, 6, 5, 4, 3, 2, 1].map((i) => Number((100 - i * 10 ** (1 - decade)).toFixed(Math.max(0, decade - 1)))),
-);
-
-/** [percentile, milliseconds], both ascending, as far as there are operations to tell percentiles apart; then 100. */
-export function percentileCurve(latencies: RecordableHistogram): (readonly [number, number])[] {
-  const { count } = latencies;
-  if (count === 0) return [];
-  const points = PERCENTILES.filter((percentile) => (100 - percentile) * count > 99.9);
-  return [...points, 100].map((percentile) => [percentile, percentileMs(latencies, percentile)] as const);
 }

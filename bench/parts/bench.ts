@@ -7,7 +7,6 @@ import { Runner } from '../command/runner.ts';
 import type { BenchReport, TargetInfo } from '../report/bench-report.ts';
 import { checkMachine } from '../report/machine.ts';
 import { newOrigin } from '../report/origin.ts';
-import { htmlReport } from '../report/page.ts';
 import { announce, liveLine } from '../report/progress.ts';
 import { expectWritable, jsonReport, writeReport } from '../report/report-file.ts';
 import { formatReport, formatSummary } from '../report/terminal.ts';
@@ -16,15 +15,15 @@ import { partsTakeS, runParts } from './parts.ts';
 
 /** Measures and reports the parts that the options name. Rejects if a measurement fails, or is invalid. */
 export async function bench(options: BenchOptions): Promise<void> {
-  const { json, html } = options;
-  await expectWritable(json, html);
+  const { json } = options;
+  await expectWritable(json);
   announce(partsTakeS(options), options.quick ? '' : 'For a short table within a minute, use --quick.');
   const report = await benchReport(options).finally(() => liveLine(''));
   if (report.failure === undefined) {
     publish(report, options);
     return expectValid(report.series.map(tallyOf));
   }
-  // Hours of measurements are not lost because the last of them could not be made.
+  // Finished measurements are not lost because the last of them could not be made.
   if (json === undefined || report.series.length === 0) throw new Error(report.failure);
   await writeReport(json, report);
   throw new Error(`${report.failure} (${json} has what was measured before)`);
@@ -32,7 +31,7 @@ export async function bench(options: BenchOptions): Promise<void> {
 
 /** When something cannot be measured the report has what was measured by then, and says why. */
 async function benchReport(options: BenchOptions): Promise<BenchReport> {
-  const { url, data, warmup, warmupRequests, generator } = options;
+  const { url, data, warmup, warmupRequests } = options;
   const origin = newOrigin();
   const startMs = performance.now();
   const elapsedS = (): number => Math.round((performance.now() - startMs) / 1000);
@@ -40,7 +39,7 @@ async function benchReport(options: BenchOptions): Promise<BenchReport> {
   const where = await checkMachine(url.length === 0 ? (data ?? tmpdir()) : undefined);
   // Nothing that is flushed to memory outlives a power cut.
   const inMemory = (target: TargetInfo): TargetInfo =>
-    where.isDiskInMemory && target.isOwn && target.store === 'quorate'
+    where.isDiskInMemory && target.isOwn
       ? { ...target, durability: `${target.durability}, to a disk in memory` }
       : target;
   const reportOf = (failure: string | undefined): BenchReport => ({
@@ -49,7 +48,6 @@ async function benchReport(options: BenchOptions): Promise<BenchReport> {
     machine: where,
     warmupS: warmup ?? 0,
     warmupRequests: warmup === undefined ? warmupRequests : undefined,
-    generator,
     failure,
     targets: [...runner.targets.values()].map(inMemory),
     series: runner.series,
@@ -63,9 +61,8 @@ async function benchReport(options: BenchOptions): Promise<BenchReport> {
   );
 }
 
-function publish(report: BenchReport, { quick, part, json, html }: BenchOptions): void {
+function publish(report: BenchReport, { quick, part, json }: BenchOptions): void {
   const isBrief = quick && !part.includes('workload') && report.failure === undefined;
   process.stdout.write((isBrief ? formatSummary : formatReport)(report));
   if (json !== undefined) writeFileSync(json, jsonReport(report));
-  if (html !== undefined) writeFileSync(html, htmlReport(report));
 }

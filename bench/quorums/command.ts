@@ -13,7 +13,6 @@ import { announce } from '../report/progress.ts';
 import { expectWritable, jsonReport } from '../report/report-file.ts';
 import { marksOf } from '../report/series.ts';
 import { duration } from '../report/units.ts';
-import { quorumsPage } from './plot.ts';
 import { failuresOf, type Setting, type Trial, VALUE_BYTES } from './probe.ts';
 import { jittered, killLast, ownCluster, runningCluster, sideOf } from './probed-cluster.ts';
 import type { Latency, QuorumsReport, Row } from './report.ts';
@@ -30,7 +29,6 @@ interface QuorumsOptions extends Pace {
   readonly warmupRequests: number;
   readonly data?: string;
   readonly json?: string;
-  readonly html?: string;
 }
 
 const OF_OWN_CLUSTER = ['delay', 'jitter', 'nodes', 'down', 'n', 'data', 'warmupRequests'];
@@ -41,7 +39,7 @@ const SETTLING_TRIALS = 250;
 export function addQuorums(bench: Command): void {
   bench
     .command('quorums')
-    .description('choose r and w: the rate, latency, stale reads and fault tolerance of each, in a few minutes')
+    .description('compare the latency, stale reads and fault tolerance of each r and w')
     .option(
       '--delay <ms>',
       'add this to each message between nodes, so twice to a round trip',
@@ -50,7 +48,6 @@ export function addQuorums(bench: Command): void {
     )
     .option('--jitter <percent>', 'by which the delay varies', whole(0, 100), 20)
     .option('--url <url>', 'measure the running cluster of this node, in a temporary bucket', several(url))
-    .option('--html <file>', 'write a page that plots the trade-off')
     .option('--json <file>', 'write the report as JSON')
     .option(
       '--nodes <count>',
@@ -74,13 +71,13 @@ export function addQuorums(bench: Command): void {
 }
 
 async function quorums(options: QuorumsOptions, command: Command): Promise<void> {
-  const { url: urls, nodes, down, n = 0, data = tmpdir(), json, html } = options;
+  const { url: urls, nodes, down, n = 0, data = tmpdir(), json } = options;
   const [alien] = urls ? givenOptions(command, OF_OWN_CLUSTER) : [];
   if (alien) command.error(`${alien} applies only to nodes that the benchmark starts: leave it out, or --url`);
   if (options.delay === 0) warnIgnored(command, 'without --delay', ['jitter']);
   if (n > nodes) command.error(`--n ${n} is more than --nodes ${nodes}`);
   if (down >= nodes) command.error(`--down ${down} leaves none of --nodes ${nodes}`);
-  await expectWritable(json, html);
+  await expectWritable(json);
   const rows = settingsOf(n || Math.min(3, nodes), nodes).length;
   announce(10 + (nodes * options.warmupRequests) / USUAL_PER_S + rows * options.seconds * options.repetitions);
   const report: QuorumsReport = {
@@ -90,7 +87,6 @@ async function quorums(options: QuorumsOptions, command: Command): Promise<void>
   };
   process.stdout.write(formatQuorums(report));
   if (json !== undefined) await writeFile(json, jsonReport(report));
-  if (html !== undefined) await writeFile(html, quorumsPage(report));
   if (problemsOf(report).length > 0) process.exitCode = 1;
 }
 

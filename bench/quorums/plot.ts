@@ -1,26 +1,10 @@
-/** The trade-off as a static SVG, with a line of bars for each r and w, and the page around it. */
+/** The trade-off as a static SVG, with a line of bars for each r and w. */
 
 import { majorityOf } from '../../src/core/quorum/quorum-spec.ts';
-import { originText } from '../report/method.ts';
-import { dataTable, htmlPage } from '../report/page.ts';
-import { html, type Markup, STYLE } from '../report/page-parts.ts';
+import { html, type Markup } from '../report/markup.ts';
 import { SVG_WIDTH, svgPlot } from '../report/svg.ts';
 import type { Latency, QuorumsReport, Row } from './report.ts';
-import {
-  adviceTable,
-  figuresTable,
-  isAlwaysFresh,
-  legendTable,
-  METHOD,
-  notesOn,
-  p50Text,
-  settingText,
-  setupText,
-  staleShare,
-  staleText,
-  successText,
-  USAGE,
-} from './text.ts';
+import { isAlwaysFresh, p50Text, settingText, setupText, staleShare, staleText, successText } from './text.ts';
 
 const TITLE = 'What r and w cost, and what they buy';
 const TOP = 100;
@@ -97,17 +81,4 @@ function cell({ x, bar, text, warns }: Column, row: Row, isBold: boolean): Marku
   const rect = width > 0 ? html`<rect class="s${bar?.slot}" x="${x}" y="7" width="${width}" height="12"/>` : undefined;
   const classes = [isBold && 'title', warns?.(row) && 'warns s1'].filter(Boolean).join(' ');
   return html`${rect}<text${classes ? html` class="${classes}"` : undefined} x="${rect ? x + width + 5 : x}" y="17.5">${text(row)}</text>`;
-}
-
-export function quorumsPage(report: QuorumsReport): string {
-  const paragraph = (text: string): Markup =>
-    html`<p>${text.split('`').map((part, i) => (i % 2 === 1 ? html`<code>${part}</code>` : part))}</p>`;
-  const style = `${STYLE}main{max-width:${SVG_WIDTH + 48}px}.data th{white-space:pre}.scroll{margin:16px 0}`;
-  const body = html`<main>
-<header><h1>Quorate's quorums</h1>${[METHOD, ...notesOn(report)].map(paragraph)}</header>
-<div class="scroll">${{ markup: quorumsPlot(report) }}</div>
-<section><h2>Which to choose</h2>${dataTable(adviceTable(report))}${paragraph(USAGE)}</section>
-<section><h2>All figures</h2>${dataTable(figuresTable(report))}${dataTable(legendTable(report))}${paragraph(originText(report))}</section>
-</main>`;
-  return htmlPage(TITLE, style, body);
 }

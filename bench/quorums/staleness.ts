@@ -21,7 +21,7 @@ interface StalenessOptions {
 export function addStaleness(bench: Command): void {
   bench
     .command('staleness')
-    .description('how often a read misses the write before it, beside what `quorate quorums` predicts: six minutes')
+    .description('count stale reads, beside what `quorate quorums` predicts')
     .option('--delay <ms>', 'of each message between nodes', positive, 50)
     .option('--jitter <percent>', 'by which the delay varies', whole(0, 100), 20)
     .option('--reads <count>', 'for each r, w and time', whole(100, 1_000_000), 500)

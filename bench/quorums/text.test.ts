@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { quorumsPage, quorumsPlot } from './plot.ts';
+import { quorumsPlot } from './plot.ts';
 import { quorumsReport } from './report.ts';
 import { aQuorumsReport } from './report-builder.ts';
 import { adviceTable, figuresTable, formatQuorums, latencyText, problemsOf, quorumsSection } from './text.ts';
@@ -65,7 +65,7 @@ it.each([
 
 it("keeps a cluster's words as text", () => {
   const report = { ...aQuorumsReport(), version: '<b>', durability: '<b>' };
-  expect(`${quorumsPage(report)}${quorumsSection(report, 'link')}`).not.toContain('<b>');
+  expect(`${quorumsPlot(report)}${quorumsSection(report, 'link')}`).not.toContain('<b>');
 });
 
 it('ends with the recommendations, each with the latencies of its own row', () => {

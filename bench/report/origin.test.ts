@@ -6,8 +6,8 @@ import { expect, it, onTestFinished } from 'vitest';
 import { commandOf, commitOf } from './origin.ts';
 
 it('tells what was measured, and not where the report went', () => {
-  expect(commandOf(['--full', '--json', 'a.json', '--seconds', '20', '--html=b.html'])).toBe(
-    'quorate bench --full --seconds 20',
+  expect(commandOf(['--quick', '--json', 'a.json', '--seconds', '20', '--json=b.json'])).toBe(
+    'quorate bench --quick --seconds 20',
   );
 });
 

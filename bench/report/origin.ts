@@ -15,10 +15,10 @@ export function newOrigin() {
   return { format: 1, date: new Date().toISOString(), command: commandOf(process.argv.slice(2)), version } as const;
 }
 
-/** Leaves out the files for the report, which say nothing about what was measured. */
+/** Leaves out the file for the report, which says nothing about what was measured. */
 export function commandOf(args: readonly string[]): string {
-  const isOutput = (i: number): boolean => /^--(json|html|svg)$/.test(args[i] ?? '');
-  const kept = args.filter((arg, i) => !isOutput(i) && !isOutput(i - 1) && !/^--(json|html|svg)=/.test(arg));
+  const isOutput = (i: number): boolean => args[i] === '--json';
+  const kept = args.filter((arg, i) => !isOutput(i) && !isOutput(i - 1) && !arg.startsWith('--json='));
   return ['quorate bench', ...kept].join(' ');
 }
 

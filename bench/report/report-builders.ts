@@ -24,7 +24,6 @@ export function aSeries({ median = aSample(), ...values }: Partial<Series> = {})
     section: 'main',
     target: 'quorate',
     workload: 'PUT w=2',
-    kind: 'write',
     loop: { kind: 'closed' },
     connections: 64,
     nodes: 3,
@@ -35,9 +34,6 @@ export function aSeries({ median = aSample(), ...values }: Partial<Series> = {})
     repetitions: [median, { ...median, errors: {} }, { ...median, errors: {} }],
     median,
     spread: { minPerS: median.operationsPerS * 0.93, maxPerS: median.operationsPerS * 1.05 },
-    percentiles: aCurve(median.p50Ms),
-    timeline: [],
-    events: [],
     ...values,
   };
 }
@@ -59,12 +55,6 @@ export function aTarget(values: Partial<TargetInfo> = {}): TargetInfo {
   };
 }
 
-export const anEtcd = (): TargetInfo =>
-  aTarget({ name: 'etcd', store: 'etcd', version: '3.4.23', isOwn: false, durability: 'fsync by a majority' });
-
-export const aConsul = (): TargetInfo =>
-  aTarget({ name: 'consul', store: 'consul', version: '1.19.2', isOwn: false, durability: 'fsync by a majority' });
-
 export function aReport(values: Partial<BenchReport> = {}): BenchReport {
   return {
     format: 1,
@@ -81,10 +71,9 @@ export function aReport(values: Partial<BenchReport> = {}): BenchReport {
       load: 0.35,
       busyShare: 0.02,
     },
-    command: 'quorate bench --full --peer etcd=http://127.0.0.1:2379',
+    command: 'quorate bench --part ycsb',
     version: '0.1.0 (1a2b3c4)',
     warmupS: 2,
-    generator: 'sessions',
     targets: [aTarget()],
     series: [aSeries()],
     costs: undefined,
@@ -122,8 +111,9 @@ export function someCosts(values: Partial<Costs> = {}): Costs {
   };
 }
 
-/** Percentiles that grow by the same factor with every nine. */
-function aCurve(p50Ms: number): Series['percentiles'] {
-  const steps = Array.from({ length: 26 }, (_, i) => i * 0.2);
-  return steps.map((nines) => [100 * (1 - 10 ** -nines), p50Ms * 1.75 ** (nines - 0.3)]);
+/** A report with something in every section. */
+export function aFullReport(): BenchReport {
+  const mix = (workload: string, rate: number) => aRate(rate, { section: 'ycsb', workload, r: 2, w: 2 });
+  const series = [aRate(9820), mix('YCSB A', 11_200), mix('YCSB C', 15_900)];
+  return aReport({ series, costs: someCosts() });
 }

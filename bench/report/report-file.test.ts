@@ -3,9 +3,8 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { aFullReport } from './full-report-builder.ts';
-import { aReport, aSample, aSeries } from './report-builders.ts';
-import { expectWritable, jsonReport, parseReport, readReport, writeReport } from './report-file.ts';
+import { aFullReport, aReport } from './report-builders.ts';
+import { expectWritable, parseReport, readReport, writeReport } from './report-file.ts';
 
 /** The report of one series with something else at a path. */
 function broken(change: (report: ReturnType<typeof aReport>) => unknown): () => unknown {
@@ -31,20 +30,6 @@ describe('a report in a file', () => {
     expect(parseReport(JSON.stringify({ ...report, costs: null }), 'run.json').costs).toBeUndefined();
   });
 
-  it('is read without the goals that earlier versions wrote into it', () => {
-    const goals = [{ goal: 'fast', wanted: 'faster', found: 'fast', isMet: false }];
-    expect(parseReport(JSON.stringify({ ...aReport(), goals }), 'run.json')).toEqual(aReport());
-  });
-
-  it('is read if it is older than the check for a busy machine', () => {
-    const { busyShare, ...machine } = aReport().machine;
-    expect(parseReport(JSON.stringify({ ...aReport(), machine }), 'run.json').machine).toEqual(machine);
-  });
-
-  it('keeps pairs of numbers on one line', () => {
-    expect(jsonReport(aReport())).toMatch(/^ *\[0,[\d.]+\],$/m);
-  });
-
   it('is refused with the file and the place of what is wrong', () => {
     expect(broken((report) => ({ ...report, format: 2 }))).toThrow(/^run\.json: format: /);
     expect(broken((report) => ({ ...report, machine: { ...report.machine, cores: 'two' } }))).toThrow(
@@ -62,7 +47,7 @@ describe('a report in a file', () => {
     expect(broken((report) => ({ ...report, series: [{ ...report.series[0], repetitions: [] }] }))).toThrow(
       /^run\.json: series\[0\]\.repetitions: /,
     );
-    for (const field of ['warmupS', 'generator'])
+    for (const field of ['warmupS', 'version'])
       expect(broken((report) => ({ ...report, [field]: undefined }))).toThrow(`run.json: ${field}: `);
     expect(broken(() => [])).toThrow(/^run\.json: the whole: /);
   });
@@ -87,16 +72,6 @@ describe('a report in a file', () => {
       'quorate-no-such-report.json',
     );
   });
-});
-
-it.each([
-  ['sessions', ['sessions', 'sessions']],
-  ['autocannon', ['autocannon', 'sessions']],
-] as const)('knows the generator of each row in a report of 0.7.0 with --generator %s', (generator, expected) => {
-  const medians = [aSample(), aSample({ writes: { p50Ms: 1, p99Ms: 2 } })];
-  const series = medians.map((median) => ({ ...aSeries({ median }), generator: undefined }));
-  const report = parseReport(JSON.stringify({ ...aReport({ generator }), series }), 'old.json');
-  expect(report.series.map((one) => one.generator)).toEqual(expected);
 });
 
 describe('a file that is to be written later', () => {

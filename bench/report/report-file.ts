@@ -33,11 +33,10 @@ export function jsonReport(report: object): string {
   return `${indented.replace(/\[\s+(-?[\d.e+-]+(?:,\s+-?[\d.e+-]+)*)\s+\]/g, (list) => list.replace(/\s+/g, ''))}\n`;
 }
 
-/** Rejects before a measurement if its report could not be written. Leaves each file as it is, or absent. */
-export async function expectWritable(...files: readonly (string | undefined)[]): Promise<void> {
-  for (const file of files.filter((one) => one !== undefined)) {
-    const isThere = existsSync(file);
-    await (await open(file, isThere ? 'r+' : 'wx')).close();
-    if (!isThere) await unlink(file);
-  }
+/** Rejects before a measurement if its report could not be written. Leaves the file as it is, or absent. */
+export async function expectWritable(file: string | undefined): Promise<void> {
+  if (file === undefined) return;
+  const isThere = existsSync(file);
+  await (await open(file, isThere ? 'r+' : 'wx')).close();
+  if (!isThere) await unlink(file);
 }

@@ -1,30 +1,8 @@
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { medianSample } from '../command/rounds.ts';
 import { aSample, aSeries } from './report-builders.ts';
-import { FIGURES, failedOf, isDurable } from './series.ts';
-
-describe('durability in the words of a store', () => {
-  it.each([
-    ['flush', true],
-    ['fsync by a majority', true],
-    ['appendfsync always', true],
-    ['in memory, appendfsync always', true],
-    ['flush, to a disk in memory', false],
-    ['os', false],
-    ['appendfsync everysec', false],
-    ['appendfsync no', false],
-    ['no fsync', false],
-    ['no append-only file', false],
-    ['none', false],
-    ['appendfsync always, appendfsync everysec', false],
-    ['memory', false],
-    ['replicated', undefined],
-    ['', undefined],
-  ])('%s: survives a power cut: %s', (words, expected) => {
-    expect(isDurable(words)).toBe(expected);
-  });
-});
+import { FIGURES, failedOf } from './series.ts';
 
 it('a series has the errors that its median adds up', () => {
   const series = aSeries({ median: aSample({ errors: { '503': 3, timeout: 0, '429': 4 } }) });

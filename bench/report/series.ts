@@ -1,4 +1,4 @@
-/** What is fair to hold against what, and the columns in which the terminal, the page and the docs show it. */
+/** The columns in which the terminal and the docs show series. */
 import type { BenchReport, Costs, Loop, Sample, Section, Series } from './bench-report.ts';
 import type { Table } from './table.ts';
 import {
@@ -10,31 +10,9 @@ import {
   perSecond,
   plural,
   rangeText,
-  short,
   size,
   supported,
 } from './units.ts';
-
-/** Of workloads that are one operation, so that they can be held against those of other stores. */
-export const KINDS = [
-  { kind: 'write', title: 'Write', short: 'writes' },
-  { kind: 'agreed-read', title: 'Read that sees every acknowledged write', short: 'reads by a majority' },
-  { kind: 'local-read', title: 'Read of one copy, which may be behind', short: 'reads of one copy' },
-] as const;
-
-/**
- * Whether an acknowledged write outlives a power cut, as far as the store's own words tell: 'flush', 'fsync by a
- * majority' and 'appendfsync always' do; 'os', 'appendfsync everysec', 'flush, to a disk in memory' and 'memory' do
- * not; undefined when they do not say.
- */
-export function isDurable(durability: string): boolean | undefined {
-  if (NOT_DURABLE.test(durability)) return false;
-  if (/flush|f?sync/i.test(durability)) return true;
-  return /\bmemory\b/i.test(durability) ? false : undefined;
-}
-
-const NOT_DURABLE =
-  /disk in memory|\b(os|everysec|never|none|off|async|appendfsync no)\b|\b(no|without) (fsync|flush|append)/i;
 
 export const inSection = ({ series }: Pick<BenchReport, 'series'>, section: Section): readonly Series[] =>
   series.filter((one) => one.section === section);
@@ -90,24 +68,15 @@ const SETTINGS: readonly Setting[] = [
   { title: 'keys', cell: ({ keys }) => count(keys), phrase: ({ keys }) => plural(keys, 'key') },
   { title: 'value', cell: (one) => size(one.valueBytes), phrase: (one) => `values of ${size(one.valueBytes)}` },
   { title: 'distribution', isText: true, cell: (one) => one.distribution, phrase: (one) => `${one.distribution} keys` },
-  // A workload that is one operation says its quorum in its name.
-  { title: 'r', cell: ({ r, kind }) => (kind === 'mix' ? `${r ?? ''}` : ''), phrase: ({ r }) => `r=${r}` },
-  { title: 'w', cell: ({ w, kind }) => (kind === 'mix' ? `${w ?? ''}` : ''), phrase: ({ w }) => `w=${w}` },
+  { title: 'r', cell: ({ r }) => `${r ?? ''}`, phrase: ({ r }) => `r=${r}` },
+  { title: 'w', cell: ({ w }) => `${w ?? ''}`, phrase: ({ w }) => `w=${w}` },
   GENERATOR,
 ];
 
 const loopText = (loop: Loop): string =>
   loop.kind === 'closed' ? 'closed loop' : `open loop at ${perSecond(loop.ratePerS)}`;
 
-/** The settings in which the series of a sweep differ. */
-export const AXES = {
-  connections: { title: 'connections', label: count },
-  nodes: { title: 'nodes', label: count },
-  valueBytes: { title: 'bytes of a value', label: size },
-  keys: { title: 'keys', label: short },
-} as const;
-
-export const TARGET: Column = { title: 'target', isText: true, cell: ({ target }) => target };
+const TARGET: Column = { title: 'target', isText: true, cell: ({ target }) => target };
 export const WORKLOAD: Column = { title: 'workload', isText: true, cell: ({ workload }) => workload };
 
 /** A column of medians, with the digits that the rounds support. */
@@ -171,7 +140,9 @@ export function sharedSettings(series: readonly Series[]): string {
 
 export function seriesTable(series: readonly Series[]): Table {
   const { rate, spread, max, serverCpu, clientCpu, errors } = FIGURES;
-  const isMixed = series.every(({ kind, median }) => kind === 'mix' && (median.reads ?? median.writes) !== undefined);
+  const isMixed = series.every(
+    ({ r, w, median }) => (r ?? w) !== undefined && (median.reads ?? median.writes) !== undefined,
+  );
   const figures = isMixed ? [rate, spread, ...LATENCIES, max, serverCpu, clientCpu, errors] : Object.values(FIGURES);
   return tableOf([...settingColumns(series), ...figures], series);
 }
@@ -180,8 +151,6 @@ export function tableOf(columns: readonly Column[], series: readonly Series[]): 
   const rows = series.map((one) => columns.map(({ cell }) => cell(one)));
   return { rows: [columns.map(({ title }) => title), ...rows], words: columns.filter(({ isText }) => isText).length };
 }
-
-export const COSTS_TITLE = 'What it takes';
 
 /** Each cost that was measured. */
 export function costTable(costs: Costs): Table {

@@ -1,6 +1,12 @@
-import { DARK, html, LIGHT, type Part } from './page-parts.ts';
+import { html, type Part } from './markup.ts';
 
 export const SVG_WIDTH = 880;
+
+/**
+ * Colours of plots, by slot, after Okabe and Ito, "Color Universal Design"; darkened until words in them can be read.
+ */
+const LIGHT = ['#0b62a8', '#bf3d0a', '#00745a', '#ab2f7c', '#8a5d00', '#1c7fa6', '#4b4a9c', '#667085'];
+const DARK = ['#62b0f4', '#f58f52', '#3fcb9e', '#ea93c8', '#e5b548', '#86d3ee', '#b5b0fa', '#98a2b3'];
 
 /** The class `sN` sets `currentColor` to the colour of slot N. */
 const theme = (paper: string, ink: string, soft: string, hair: string, shade: string, colours: readonly string[]) =>

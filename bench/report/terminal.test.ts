@@ -1,34 +1,24 @@
 import { describe, expect, it, vi } from 'vitest';
-import { aFullReport } from './full-report-builder.ts';
-import { htmlReport } from './page.ts';
 import { announce, type LiveOutput, liveLine } from './progress.ts';
-import { aRate, aReport, aSample, aSeries, aTarget, someCosts } from './report-builders.ts';
+import { aFullReport, aRate, aReport, aSample, aSeries, aTarget, someCosts } from './report-builders.ts';
 import { formatReport, formatSummary } from './terminal.ts';
 
 describe('a report in a terminal', () => {
   it('has a table for each section, and the costs', () => {
     const text = formatReport(aFullReport());
-    for (const title of ['Side by side', 'Every R and W', 'Open loop', 'What it takes'])
-      expect(text).toContain(`\n${title}`);
+    for (const title of ['PUT and GET', 'YCSB', 'Costs']) expect(text).toContain(`\n${title}`);
     expect(text).not.toMatch(/NaN|undefined|Infinity/);
   });
 
-  it('explains the rows without a store', () => {
-    for (const format of [formatReport, formatSummary, htmlReport]) {
-      expect(format(aFullReport())).toContain('HTTP from memory is');
-      expect(format(aReport())).not.toContain('HTTP from memory');
-    }
-  });
-
-  it('says that it ended early, and why, as the page does', () => {
+  it('says that it ended early, and why', () => {
     const report = aReport({ failure: 'no space left' });
-    for (const text of [formatReport(report), htmlReport(report)]) expect(text).toMatch(/ended early: no space left/i);
+    expect(formatReport(report)).toMatch(/ended early: no space left/i);
     expect(formatReport(aReport())).not.toMatch(/ended early/i);
   });
 
   it('names the machine, the command and what was driven', () => {
     const text = formatReport(aReport());
-    expect(text).toContain('quorate bench --full');
+    expect(text).toContain('quorate bench --part ycsb');
     expect(text).toContain(
       '2 × Example CPU @ 2.50GHz, 8.2 GB of memory, Linux 6.1.0, Node 20.20.2; a flush of 4 KiB takes 0.42 ms',
     );
@@ -49,21 +39,18 @@ describe('a report in a terminal', () => {
   });
 
   it('has columns for r and w where the name of the workload does not say them', () => {
-    const cells = [1, 2].map((w) => aSeries({ section: 'matrix', workload: 'YCSB A', kind: 'mix', r: 1, w }));
+    const cells = [1, 2].map((w) => aSeries({ workload: 'YCSB A', r: 1, w }));
     expect(formatReport(aReport({ series: cells }))).toMatch(/workload +w +ops\/s/);
     expect(formatReport(aReport({ series: cells }))).toContain('uniform keys, r=1, sent by');
   });
 
-  it.each([formatReport, formatSummary, htmlReport])(
-    'marks unsteady rows, and those the generator limits',
-    (format) => {
-      const text = (one = aRate(900)) => format(aReport({ series: [one] }));
-      expect(text(aRate(900, { deviation: 0.3 }))).toMatch(/~900.*rounds disagree.*up to 30 %/s);
-      expect(text(aRate(30_000))).toMatch(/\*30,000.*generator limits/s);
-      expect(text(aSeries({ median: aSample({ serverCpuUs: 20 }) }))).toContain('*10,000');
-      expect(text()).not.toMatch(/disagree|generator limits/);
-    },
-  );
+  it.each([formatReport, formatSummary])('marks unsteady rows, and those the generator limits', (format) => {
+    const text = (one = aRate(900)) => format(aReport({ series: [one] }));
+    expect(text(aRate(900, { deviation: 0.3 }))).toMatch(/~900.*rounds disagree.*up to 30 %/s);
+    expect(text(aRate(30_000))).toMatch(/\*30,000.*generator limits/s);
+    expect(text(aSeries({ median: aSample({ serverCpuUs: 20 }) }))).toContain('*10,000');
+    expect(text()).not.toMatch(/disagree|generator limits/);
+  });
 
   it('counts errors by what came', () => {
     const series = aSeries({ median: aSample({ errors: { '503': 2, timeout: 1 } }) });
@@ -136,11 +123,8 @@ it('says which generator sent each row', () => {
   expect(formatSummary(aReport({ series: [own] }))).toContain('sent by the built-in sessions');
 });
 
-it.each([formatReport, formatSummary, htmlReport])(
-  'explains "closed loop" and "sessions" once, if it uses them',
-  (format) => {
-    for (const term of [/Closed loop: each connection/g, /Sessions: the benchmark/g])
-      expect(format(aFullReport()).match(term)).toHaveLength(1);
-    expect(format(aReport({ series: [aRate(1, { generator: 'autocannon' })] }))).not.toMatch(/sessions/i);
-  },
-);
+it.each([formatReport, formatSummary])('explains "closed loop" and "sessions" once, if it uses them', (format) => {
+  for (const term of [/Closed loop: each connection/g, /Sessions: the benchmark/g])
+    expect(format(aFullReport()).match(term)).toHaveLength(1);
+  expect(format(aReport({ series: [aRate(1, { generator: 'autocannon' })] }))).not.toMatch(/sessions/i);
+});

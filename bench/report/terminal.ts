@@ -1,7 +1,6 @@
-import { type BenchReport, SECTIONS, type Section, type Series } from './bench-report.ts';
-import { machineText, memoryNote, ratioLines, termLines, warningsOn } from './method.ts';
+import type { BenchReport, Section, Series } from './bench-report.ts';
+import { machineText, ratioLines, termLines, warningsOn } from './method.ts';
 import {
-  COSTS_TITLE,
   costTable,
   FIGURES,
   GENERATOR,
@@ -15,14 +14,16 @@ import {
 import { formatTable, printable } from './table.ts';
 import { count, duration } from './units.ts';
 
+const TITLES: Readonly<Record<Section, string>> = { workload: 'One workload', main: 'PUT and GET', ycsb: 'YCSB' };
+
 /** The whole report for a terminal: a table for each section, and the costs. */
 export function formatReport(report: BenchReport): string {
   const { machine, targets, command, version, failure, tookS, series, costs } = report;
   const stores = targets.map((one) => [one.name, `${one.store} ${one.version}`, one.durability, count(one.nodes)]);
   const end = failure === undefined ? '' : `\nENDED EARLY: ${printable(failure)}`;
-  const sections = [...new Set(series.map(({ section }) => section))].map((section: Section) => {
+  const sections = [...new Set(series.map(({ section }) => section))].map((section) => {
     const found = inSection(report, section);
-    return `${SECTIONS[section].title}\n${sharedSettings(found)}\n${formatTable(seriesTable(found))}${warningLines(found)}`;
+    return `${TITLES[section]}\n${sharedSettings(found)}\n${formatTable(seriesTable(found))}${warningLines(found)}`;
   });
   const terms = termLines(sections.join());
   return [
@@ -30,7 +31,7 @@ export function formatReport(report: BenchReport): string {
     formatTable({ rows: [['target', 'store', 'durability', 'nodes'], ...stores], words: 3 }),
     ...(terms === '' ? [] : [terms]),
     ...sections,
-    ...(costs === undefined ? [] : [`${COSTS_TITLE}\n${formatTable(costTable(costs))}`]),
+    ...(costs === undefined ? [] : [`Costs\n${formatTable(costTable(costs))}`]),
   ].join('\n');
 }
 
@@ -56,4 +57,4 @@ export function generatorLine(series: readonly Series[]): string {
 }
 
 export const warningLines = (series: readonly Series[]): string =>
-  [...ratioLines(series).map(printable), ...memoryNote(series), ...warningsOn(series), ''].join('\n');
+  [...ratioLines(series).map(printable), ...warningsOn(series), ''].join('\n');

@@ -8,7 +8,6 @@ import {
   pairedRatioText,
   plural,
   ratioText,
-  short,
   size,
   supported,
   times,
@@ -49,8 +48,7 @@ describe('figures for people', () => {
     expect([431, 12_300, 187e6, 8.2e9].map(decimalBytes)).toEqual(['431 B', '12.3 kB', '187 MB', '8.2 GB']);
   });
 
-  it('are short on axes', () => {
-    expect([0, 0.5, 500, 2500, 10_000, 1_000_000].map(short)).toEqual(['0', '0.5', '500', '2.5k', '10k', '1M']);
+  it('group the digits of a count', () => {
     expect(count(1_234_567.8)).toBe('1,234,568');
   });
 

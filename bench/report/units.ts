@@ -87,12 +87,6 @@ export function duration(seconds: number): string {
   return `${Math.floor(minutes / 60)} h${minutes % 60 === 0 ? '' : ` ${minutes % 60} min`}`;
 }
 
-/** For axes, where room is short: 500, 5k, 1.5M. */
-export function short(value: number): string {
-  if (value >= 1e6) return `${trimmed((value / 1e6).toPrecision(3))}M`;
-  return value >= 1e3 ? `${trimmed((value / 1e3).toPrecision(3))}k` : digits(value);
-}
-
 export const plural = (value: number, word: string): string => `${count(value)} ${word}${value === 1 ? '' : 's'}`;
 
 export const capital = (text: string): string => text.slice(0, 1).toUpperCase() + text.slice(1);

@@ -1,11 +1,10 @@
 import { expect, it } from 'vitest';
-import type { Section } from './bench-report.ts';
 import { aSample, aSeries } from './report-builders.ts';
 import { invalidity, tallyOf } from './validity.ts';
 
-function verdict(succeeded: number, errors: Record<string, number>, section: Section = 'main') {
+function verdict(succeeded: number, errors: Record<string, number>) {
   const median = aSample({ seconds: 1, operationsPerS: succeeded, errors });
-  return invalidity([aSeries(), aSeries({ section, median, repetitions: [median] })].map(tallyOf));
+  return invalidity([aSeries(), aSeries({ median, repetitions: [median] })].map(tallyOf));
 }
 
 it('names a row in which more than 1 % of the requests failed, whatever the other rows did', () => {
@@ -17,9 +16,4 @@ it('names a row in which more than 1 % of the requests failed, whatever the othe
 
 it('does not take a refused compare-and-set for a failure', () => {
   expect(verdict(500, { conflict: 500 })).toBeUndefined();
-});
-
-it('accepts failures in an outage, unless every request failed', () => {
-  expect(verdict(500, { 503: 500 }, 'outage')).toBeUndefined();
-  expect(verdict(0, { 503: 500 }, 'outage')).toContain('100 % of 500');
 });

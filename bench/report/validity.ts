@@ -30,11 +30,10 @@ export function expectValid(tallies: readonly Tally[]): void {
   if (reason !== undefined) throw new Error(reason);
 }
 
-/** Leaves out what is a finding: refused compare-and-sets, and the failures in an outage, unless nothing succeeded. */
-export function tallyOf({ section, target, workload, repetitions, median }: Series): Tally {
+/** A refused compare-and-set is no failure. */
+export function tallyOf({ target, workload, repetitions, median }: Series): Tally {
   const succeeded = Math.round(repetitions.reduce((sum, one) => sum + one.operationsPerS * one.seconds, 0));
   const { [CONFLICT]: conflicts = 0, ...errors } = median.errors;
   const failed = Object.values(errors).reduce((sum, times) => sum + times, 0);
-  const isExpected = section === 'outage' && succeeded > 0;
-  return { name: `${target}, ${workload}`, requests: succeeded + conflicts + failed, failed: isExpected ? 0 : failed };
+  return { name: `${target}, ${workload}`, requests: succeeded + conflicts + failed, failed };
 }

@@ -3,19 +3,15 @@ import { once } from 'node:events';
 import { get } from 'node:http';
 import { type MessagePort, parentPort, Worker, workerData } from 'node:worker_threads';
 import { type GreedyKind, type GreedyOptions, greedyLoad } from '../load/greedy.ts';
-import { generatorOf, type Load, measure } from '../load/measure.ts';
-import { PUT } from '../load/operations.ts';
+import { generatorOf } from '../load/measure.ts';
 import type { Sample } from '../report/bench-report.ts';
 import { ETCD } from '../stores/etcd.ts';
 import { quorate } from '../stores/quorate.ts';
 
-type Writes = Omit<Load, 'store' | 'mix'> & { readonly seconds: number };
 type Greedy = GreedyOptions & { readonly kind: GreedyKind; readonly isEtcd: boolean };
-type Job = { readonly greedy?: Greedy; readonly writes?: Writes; readonly feeds?: readonly string[] };
+type Job = { readonly greedy?: Greedy; readonly feeds?: readonly string[] };
 
 const start = (job: Job): Worker => new Worker(new URL(import.meta.url), { workerData: job });
-
-export const flood = async (writes: Writes): Promise<Sample> => (await once(start({ writes }), 'message'))[0];
 
 /** Reads the feeds at these URLs during `work`, and discards their events. */
 export async function whileReading<T>(feeds: readonly string[], work: () => Promise<T>): Promise<T> {
@@ -46,12 +42,11 @@ async function sendUntilStopped({ kind, isEtcd, ...options }: Greedy, parent: Me
 }
 
 if (parentPort !== null) {
-  const { greedy, writes, feeds = [] }: Job = workerData;
+  const { greedy, feeds = [] }: Job = workerData;
   for (const url of feeds) {
     const [response] = await once(get(url, { agent: false }), 'response');
     if (response.statusCode !== 200) throw new Error(`no feed: status ${response.statusCode}`);
     response.on('error', () => {}).resume();
   }
-  if (greedy) parentPort.postMessage(await sendUntilStopped(greedy, parentPort));
-  else parentPort.postMessage(writes && (await measure({ ...writes, store: quorate(3), mix: PUT }, writes)).sample());
+  parentPort.postMessage(greedy && (await sendUntilStopped(greedy, parentPort)));
 }

@@ -24,7 +24,8 @@ export const addChanges = scenario({
   description: 'measure the delay of change feeds, and their cost to writers',
   defaults: { ...DEFAULT_LOAD, keys: 10_000, repetitions: 5 },
   takesS: (options) => estimateS(options, { sides: 2 * READERS.length - 1 }),
-  async measure(runner, { seconds }) {
+  async measure(runner) {
+    const { seconds } = runner.options;
     const target = await runner.open(ownTarget({}));
     await runner.fill(target);
     const sides = READERS.map((readers) => {
@@ -54,7 +55,7 @@ export const addChanges = scenario({
       ...['readers', 'writes/s', 'of those without readers', 'write p50 ms', 'p99 ms', 'server µs/write'],
       ...['event p50 ms', 'p99 ms', 'event beside the writes p50 ms', 'p99 ms', 'errors'],
     ];
-    return { table: { rows: [head, ...rows] } };
+    return { rows: [head, ...rows] };
   },
 });
 

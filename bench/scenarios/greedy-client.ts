@@ -1,16 +1,12 @@
-/** The second table of `overload`: a modest client's latency and failures beside a greedy client. */
+/** A modest client's latency and failures beside a greedy client. */
 import { setTimeout as pause } from 'node:timers/promises';
-import { QuorateClient } from '../../src/client/quorate-client.ts';
 import type { Runner, Side } from '../command/runner.ts';
-import { ownTarget, type Target } from '../command/target.ts';
-import { BULK_KEYS, GREEDY, type GreedyKind } from '../load/greedy.ts';
+import type { Target } from '../command/target.ts';
+import { GREEDY, type GreedyKind } from '../load/greedy.ts';
 import { HALF_AND_HALF, keyName } from '../load/operations.ts';
-import type { Sample, Series } from '../report/bench-report.ts';
+import type { Sample } from '../report/bench-report.ts';
 import { errorsText, figure } from '../report/series.ts';
-import { formatTable } from '../report/table.ts';
 import { count } from '../report/units.ts';
-import { configureBucket } from '../stores/configure-bucket.ts';
-import { DOCUMENTS, DOCUMENTS_BUCKET, newDocuments } from '../stores/documents.ts';
 import { BUCKET, quorate } from '../stores/quorate.ts';
 import { whileGreedy } from './background.ts';
 
@@ -22,42 +18,9 @@ const MODEST = { ...COMMON, keys: 500, connections: 256, loop: { kind: 'open', r
 const REST_S = 4;
 /** The greedy client's head start, in which the queues fill. */
 const LEAD_S = 1;
-const TITLES = ['the greedy client sends', 'target', 'modest p50 ms', 'modest p99 ms', 'modest errors'];
-const GREEDY_TITLES = ['greedy requests/s', 'greedy 429s', 'greedy other errors'];
 
 /** etcd has no buckets. These keys sort before the greedy client's, so its listings never reach them. */
 const modestKey = (key: string): string => `a-${key}`;
-
-export async function measureGreedy(runner: Runner, chosen: readonly Row[], peers: readonly Target[], seconds: number) {
-  // etcd refuses a transaction that writes a key twice.
-  const keys = Math.max(runner.options.keys, BULK_KEYS);
-  const own = await runner.open(ownTarget({}));
-  const sides: Side[] = [];
-  for (const target of [own, ...peers]) sides.push(await prepareModest(runner, target, keys));
-  if (chosen.some(isOfPatches)) await writeDocuments(runner, own);
-  // Only the warm-up.
-  await runner.run(sides, { repetitions: 0 });
-  const rows = [[...TITLES, ...GREEDY_TITLES]];
-  const series: Series[] = [];
-  for (const row of chosen) {
-    for (const side of isOfPatches(row) ? sides.slice(0, 1) : sides) {
-      const { modest, cells } = await measureRow(runner, row, side, { keys, seconds });
-      rows.push(cells);
-      // Failures beside a greedy client are findings.
-      if (row === 'alone') series.push(...modest);
-    }
-  }
-  const heading = `A modest client sends ${MODEST.loop.ratePerS} small requests a second, beside a greedy client`;
-  return { text: `${heading}\n${formatTable({ rows, words: 2 })}`, series };
-}
-
-const isOfPatches = (row: Row): boolean => row !== 'alone' && GREEDY[row].patches !== undefined;
-
-async function writeDocuments(runner: Runner, target: Target): Promise<void> {
-  await configureBucket(new QuorateClient(target.addresses()), DOCUMENTS_BUCKET, { conflict: 'linearizable' });
-  const store = newDocuments(target.store.writes.length);
-  await runner.fill({ ...target, store, settled: undefined }, { ...COMMON, keys: DOCUMENTS });
-}
 
 /** Writes the keys of both clients, and returns the modest client. */
 export async function prepareModest(runner: Runner, target: Target, keys: number): Promise<Side> {

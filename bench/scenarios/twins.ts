@@ -13,6 +13,6 @@ export const addTwins = scenario({
   async measure(runner) {
     const targets = [await runner.open(ownTarget({})), await runner.open(ownTarget({}))];
     await Promise.all(targets.map((target) => runner.fill({ ...target, settled: undefined })));
-    return { table: seriesTable(await runner.run(targets.map((target) => ({ target, mix: PUT })))) };
+    return seriesTable(await runner.run(targets.map((target) => ({ target, mix: PUT }))));
   },
 });

@@ -1,7 +1,6 @@
-/** What each store over HTTP is asked, and how its answers are understood, as its documentation has it. */
+/** What Quorate is asked over HTTP, and how its responses are understood. */
 import { describe, expect, it } from 'vitest';
-import { CONSUL } from './consul.ts';
-import { quorate, timelineStore } from './quorate.ts';
+import { quorate } from './quorate.ts';
 import { type HttpAnswer, type HttpDialect, newValue, type Store, type Way } from './store.ts';
 
 const value = newValue(Buffer.from('bar'));
@@ -57,58 +56,5 @@ describe('quorate', () => {
       undefined,
     ]);
     expect([404, 503, 504].map((status) => dialect.failureOf('read', answer(status)))).toEqual(['404', '503', '504']);
-  });
-});
-
-describe('a timeline in quorate', () => {
-  const store = timelineStore(3, 'bench~room');
-  const dialect = dialectOf(store);
-
-  it('is read from the end of a room', () => {
-    expect(dialect.scan?.('room-7/', 20, wayOf(store.reads, 'GET r=2')).path).toBe(
-      '/v1/kv/bench~room?prefix=room-7/&reverse=true&limit=20&values=true&r=2',
-    );
-  });
-
-  it.each([
-    [20, true, undefined],
-    [19, true, 'too-few-values'],
-    [20, false, 'incomplete'],
-  ])('judges a listing of %i values, complete: %s, as %s', (length, complete, failure) => {
-    const items = Array.from({ length }, (_, i) => ({ key: `room-7/${i}`, siblings: [{ value: 'YmFy' }] }));
-    expect(dialect.failureOf('scan', answer(200, JSON.stringify({ items, complete })))).toBe(failure);
-  });
-});
-
-describe('consul', () => {
-  const dialect = dialectOf(CONSUL);
-  const [put] = CONSUL.writes;
-  if (put === undefined) throw new Error('no way to write');
-
-  it.each([
-    ['consistent read', '/v1/kv/bench/foo?raw&consistent', '/v1/kv/bench/foo?consistent'],
-    ['default read', '/v1/kv/bench/foo?raw', '/v1/kv/bench/foo'],
-    ['stale read', '/v1/kv/bench/foo?raw&stale', '/v1/kv/bench/foo?stale'],
-  ])('is asked for a %s', (label, path, pathBeforeWrite) => {
-    const way = wayOf(CONSUL.reads, label);
-    expect(dialect.read('foo', way)).toEqual({ method: 'GET', path });
-    expect(dialect.readBeforeWrite('foo', way)).toEqual({ method: 'GET', path: pathBeforeWrite });
-  });
-
-  it('puts values as they are', () => {
-    expect(dialect.write('foo', value, put)).toEqual({ method: 'PUT', path: '/v1/kv/bench/foo', body: value.bytes });
-  });
-
-  it('writes after a read by check-and-set on the index that was seen', () => {
-    const seen = answer(200, '[{"LockIndex":0,"Key":"bench/foo","Value":"YmFy","CreateIndex":100,"ModifyIndex":200}]');
-    expect(dialect.writeAfter('foo', value, put, seen).path).toBe('/v1/kv/bench/foo?cas=200');
-  });
-
-  it('answers a write with true or false', () => {
-    expect(dialect.failureOf('write-after', answer(200, 'true\n'))).toBeUndefined();
-    expect(dialect.failureOf('write-after', answer(200, 'false\n'))).toBe('conflict');
-    expect(dialect.failureOf('read', answer(200, 'anything'))).toBeUndefined();
-    expect(dialect.failureOf('read', answer(404))).toBe('404');
-    expect(dialect.failureOf('write', answer(500, 'No cluster leader'))).toBe('500');
   });
 });

@@ -3,7 +3,6 @@ import { majorityOf } from '../../src/core/quorum/quorum-spec.ts';
 import { requestJson } from '../cluster/request.ts';
 import { isSuccess, openHttpSession } from './http.ts';
 import { CONFLICT, type HttpDialect, type Store, type Way } from './store.ts';
-import { TIMELINE_VALUES } from './timeline.ts';
 
 /** Every key of the benchmark is in this bucket, unless it says otherwise. */
 export const BUCKET = 'bench';
@@ -52,21 +51,6 @@ function refusingDialect(bucket: string): HttpDialect {
   };
 }
 
-/** Of a bucket with partition keys: a scan reads a room from its end, and must get all values that it asks for. */
-function timelineDialect(bucket: string): HttpDialect {
-  const dialect = dialectOf(bucket);
-  const hasTooFew = (body: Buffer): boolean => body.toString('latin1').split('"siblings":[{').length <= TIMELINE_VALUES;
-  return {
-    ...dialect,
-    scan: (room, limit, { parameter }) => ({
-      method: 'GET',
-      path: `/v1/kv/${bucket}?prefix=${room}&reverse=true&limit=${limit}&values=true&${parameter}`,
-    }),
-    failureOf: (step, answer) =>
-      dialect.failureOf(step, answer) ?? (step === 'scan' && hasTooFew(answer.body) ? 'too-few-values' : undefined),
-  };
-}
-
 const Cluster = z.object({ n: z.number().int().positive(), settings: z.object({ durability: z.string() }) });
 const Version = z.object({ version: z.string() });
 const clusterAt = async (address: string) => Cluster.parse(await requestJson(`${address}/v1/cluster`));
@@ -74,7 +58,6 @@ const clusterAt = async (address: string) => Cluster.parse(await requestJson(`${
 /** A cluster with `n` copies of each key: r and w of 1 to n. */
 export const quorate = (n: number, bucket = BUCKET): Store => storeOf(n, bucket, dialectOf(bucket));
 export const refusing = (n: number, bucket: string): Store => storeOf(n, bucket, refusingDialect(bucket));
-export const timelineStore = (n: number, bucket: string): Store => storeOf(n, bucket, timelineDialect(bucket));
 
 /** The store of a cluster that is running, as one of its nodes describes it. */
 export const quorateAt = async (address: string): Promise<Store> => quorate((await clusterAt(address)).n);

@@ -17,7 +17,6 @@ export async function ringAware(store: Store, addresses: readonly string[]): Pro
   return {
     ...store,
     dialect: undefined,
-    isRingAware: true,
     open: async (_address, options) => {
       const opening = ring.urls.map(async (url) => [url, await store.open(url, options)] as const);
       const opened = await Promise.allSettled(opening);

@@ -1,11 +1,10 @@
 import { randomBytes } from 'node:crypto';
 
 /**
- * A store that can be measured: how it is asked, and what it says of itself. An address is `http://host:port`, or
- * `redis://host:port`.
+ * A store that can be measured: how it is asked, and what it says of itself.
  */
 export interface Store {
-  /** "quorate", "etcd", "consul" or "redis". */
+  /** "quorate" or "etcd". */
   readonly name: string;
   /** Strongest first. */
   readonly reads: readonly Way[];
@@ -17,8 +16,6 @@ export interface Store {
   readonly hasScans?: true;
   /** Quorate's bucket. */
   readonly bucket?: string;
-  /** Its sessions ask whichever member owns the key. */
-  readonly isRingAware?: true;
   /**
    * A session that is connected. Rejects when that is not so after `timeoutMs`, which is also each request's deadline
    * afterwards.
@@ -65,7 +62,7 @@ export interface HttpDialect {
   /** `ttlS` and {@link delete}: of stores that churn is measured with. */
   write(key: string, value: Value, way: Way, ttlS?: number): HttpRequest;
   delete?(key: string, way: Way): HttpRequest;
-  /** Reads `limit` keys with their values, in order, from `key` on. In a timeline, the last with the prefix `key`. */
+  /** Reads `limit` keys with their values, in order, from `key` on. */
   scan?(key: string, limit: number, way: Way): HttpRequest;
   /** A read whose answer tells what {@link writeAfter} needs. */
   readBeforeWrite(key: string, way: Way): HttpRequest;
@@ -78,8 +75,6 @@ export interface HttpDialect {
 }
 
 export type Step = 'read' | 'scan' | 'write' | 'write-after';
-
-export const canScan = ({ dialect, hasScans }: Store): boolean => hasScans ?? dialect?.scan !== undefined;
 
 export interface HttpRequest {
   readonly method: 'GET' | 'PUT' | 'POST' | 'PATCH' | 'DELETE';
@@ -117,8 +112,8 @@ export const newValue = (bytes: Buffer): Value => ({ bytes, base64: bytes.toStri
 const VALUES = 64;
 
 /**
- * Random values that are written in turn: a store that notices that a key already has the value may leave the write out
- * (Consul does), and one that compresses would find the same value over and over.
+ * Random values that are written in turn: a store that notices that a key already has the value may leave the write out,
+ * and one that compresses would find the same value over and over.
  */
 export function randomValues(valueBytes: number): () => Value {
   const values = Array.from({ length: VALUES }, () => newValue(randomBytes(valueBytes)));

@@ -143,7 +143,7 @@ function addRecover(program: Command, exitWith: ExitWith): void {
 function addBench(program: Command, exitWith: ExitWith): void {
   program
     .command('bench')
-    .description('measure a cluster, and other stores beside it: see `quorate bench --help`')
+    .description('measure a cluster: see `quorate bench --help`')
     .argument('[arguments...]')
     .helpOption(false)
     .allowUnknownOption()

@@ -8,9 +8,9 @@ import { encodeReply } from '../../src/server/redis/protocol/reply.ts';
 import { RedisServer } from '../../src/server/redis/server.ts';
 import { RequestDeadline } from '../../src/server/serving/request-deadline.ts';
 import { Service } from '../../src/server/serving/service.ts';
-import { MemoryNodeApi } from '../../src/testing/memory-node-api.ts';
 import { httpOptions } from './http-server.ts';
 import type { InProcessCluster } from './in-process-cluster.ts';
+import { MemoryNodeApi } from './memory-node-api.ts';
 
 type Cluster = Pick<InProcessCluster, 'node'> & { readonly clock: Clock };
 

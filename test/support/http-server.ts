@@ -6,7 +6,7 @@ import { systemRandom } from '../../src/platform/system/system-random.ts';
 import type { HttpOptions } from '../../src/server/http/http-context.ts';
 import { DEFAULT_HTTP_LIMITS, type HttpLimits } from '../../src/server/http/http-limits.ts';
 import { createHttpServer, type HttpServer } from '../../src/server/http/server.ts';
-import { MemoryNodeApi } from '../../src/testing/memory-node-api.ts';
+import { MemoryNodeApi } from './memory-node-api.ts';
 
 /** A response, byte for byte. */
 export interface TestResponse {

@@ -9,7 +9,7 @@ import type {
   WriteRequest,
   WriteResult,
 } from '../../src/replication/coordinator/api.ts';
-import { MemoryNodeApi } from '../../src/testing/memory-node-api.ts';
+import { MemoryNodeApi } from './memory-node-api.ts';
 
 /** A store whose reads wait until they are released, and which reports when one has arrived. */
 export class WaitingStore extends MemoryNodeApi {

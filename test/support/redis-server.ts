@@ -7,8 +7,8 @@ import { writePiece } from '../../src/server/redis/keys/write-piece.ts';
 import { Relay } from '../../src/server/redis/pubsub/relay.ts';
 import { ScriptExchange } from '../../src/server/redis/scripts/script-exchange.ts';
 import { RedisServer } from '../../src/server/redis/server.ts';
-import { MemoryNodeApi } from '../../src/testing/memory-node-api.ts';
 import { connectTo, httpOptions } from './http-server.ts';
+import { MemoryNodeApi } from './memory-node-api.ts';
 
 /** Starts a real server for both protocols, with a store in memory. */
 export async function startRedis(

@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { quorate } from '../../../test/support/command-line.ts';
 import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
+import { MemoryNodeApi } from '../../../test/support/memory-node-api.ts';
 import { QuorateClient } from '../../client/quorate-client.ts';
 import { StoreError } from '../../platform/contracts/errors.ts';
-import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 
 /** Lets a client write after it has read the first page of a listing. */
 class ChangingStore extends MemoryNodeApi {

@@ -6,10 +6,10 @@ import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { CannedServer } from '../../../test/support/canned-server.ts';
 import { quorate } from '../../../test/support/command-line.ts';
 import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
+import { MemoryNodeApi } from '../../../test/support/memory-node-api.ts';
 import { QuorateClient } from '../../client/quorate-client.ts';
 import { StoreError } from '../../platform/contracts/errors.ts';
 import type { GetRequest, GetResult, WriteRequest, WriteResult } from '../../replication/coordinator/api.ts';
-import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 
 /**
  * A store that temporarily refuses some keys: `busy-...` once, and `unsure-...` three times with an unknown outcome.

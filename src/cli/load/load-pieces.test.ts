@@ -1,12 +1,12 @@
 /** Tests `quorate load` with pieces of collections, against a real server with an in-memory store. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { quorate } from '../../../test/support/command-line.ts';
+import { MemoryNodeApi } from '../../../test/support/memory-node-api.ts';
 import { startRedis } from '../../../test/support/redis-server.ts';
 import { QuorateClient } from '../../client/quorate-client.ts';
 import { CONTENT_TYPES } from '../../features/collections/types/json-form.ts';
 import { StoreError } from '../../platform/contracts/errors.ts';
 import type { WriteRequest, WriteResult } from '../../replication/coordinator/api.ts';
-import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 
 /** Applies a write once for each idempotency key. For the key `unsure`, it reports that only at the fifth attempt. */
 class UnsureStore extends MemoryNodeApi {

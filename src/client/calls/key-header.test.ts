@@ -3,7 +3,7 @@ import type { AddressInfo } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
 import { listenAlone } from '../../../test/support/canned-server.ts';
 import { startHttp } from '../../../test/support/http-server.ts';
-import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
+import { MemoryNodeApi } from '../../../test/support/memory-node-api.ts';
 import { QuorateClient } from '../quorate-client.ts';
 
 /** A client behind a proxy that rewrites paths. */

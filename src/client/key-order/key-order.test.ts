@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type CannedAnswer, CannedServer, FACTS, problem } from '../../../test/support/canned-server.ts';
 import { startHttp } from '../../../test/support/http-server.ts';
-import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
+import { MemoryNodeApi } from '../../../test/support/memory-node-api.ts';
 import type { CallOptions } from '../calls/call-options.ts';
 import type { SentItem } from '../many-keys/batch.ts';
 import { CallBatcher } from '../many-keys/call-batcher.ts';

@@ -1,10 +1,10 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { CannedServer, closedAddress } from '../../../test/support/canned-server.ts';
 import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
+import { MemoryNodeApi } from '../../../test/support/memory-node-api.ts';
 import { StoreError } from '../../platform/contracts/errors.ts';
 import { packDocument } from '../../platform/encoding/message-pack.ts';
 import type { GetRequest, GetResult, WriteRequest, WriteResult as Written } from '../../replication/coordinator/api.ts';
-import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 import { ClientError } from '../client-error.ts';
 import { QuorateClient } from '../quorate-client.ts';
 import { type BatchItem, throwIfFailed } from './batch.ts';

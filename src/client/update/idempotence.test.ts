@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { startHttp } from '../../../test/support/http-server.ts';
-import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
+import { MemoryNodeApi } from '../../../test/support/memory-node-api.ts';
 import { QuorateClient } from '../quorate-client.ts';
 import type { Content } from '../values/results.ts';
 import { DELETE, UNCHANGED, type UpdateFunction, valuesOf } from './update-key.ts';

@@ -1,9 +1,9 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
+import { MemoryNodeApi } from '../../../test/support/memory-node-api.ts';
 import { UNLIMITED } from '../../core/cluster/bucket-properties.ts';
 import { StoreError } from '../../platform/contracts/errors.ts';
 import type { WriteRequest, WriteResult } from '../../replication/coordinator/api.ts';
-import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 import { QuorateClient } from '../quorate-client.ts';
 import { type Content, type ReadResult, withContent } from '../values/results.ts';
 import { DELETE, updateKey } from './update-key.ts';

@@ -16,7 +16,7 @@ export interface HttpLimits {
   readonly idleMs: number;
 }
 
-/** The limits of servers in tests and in the benchmark. Nodes have {@link configuredLimits}. */
+/** The limits of servers in tests. Nodes have {@link configuredLimits}. */
 export const DEFAULT_HTTP_LIMITS: HttpLimits = {
   valueBytes: 1024 * 1024,
   requests: 4096,

@@ -8,9 +8,9 @@ import {
   type TestServer,
 } from '../../../test/support/http-server.ts';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
+import { MemoryNodeApi } from '../../../test/support/memory-node-api.ts';
 import { WaitingStore } from '../../../test/support/memory-node-apis.ts';
 import type { GetRequest, GetResult } from '../../replication/coordinator/api.ts';
-import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 import { outcomeOf } from './request-runner.ts';
 import { createHttpServer, type HttpServer } from './server.ts';
 

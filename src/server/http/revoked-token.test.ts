@@ -8,11 +8,11 @@ import {
   startHttp,
   type TestServer,
 } from '../../../test/support/http-server.ts';
+import { MemoryNodeApi } from '../../../test/support/memory-node-api.ts';
 import { LARGE_BYTES, LargeStore, LateStore, WaitingStore } from '../../../test/support/memory-node-apis.ts';
 import { parseScope } from '../../core/access/access-rules.ts';
 import { type ClusterAccess, UNSECURED } from '../../core/cluster/access.ts';
 import { systemRandom } from '../../platform/system/system-random.ts';
-import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 import { newToken } from '../serving/guard.ts';
 
 const OPERATOR = 'qt_operator_0123456789012345678901234567890123456789012';

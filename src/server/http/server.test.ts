@@ -7,10 +7,10 @@ import {
   type TestServer,
   unstartedServer,
 } from '../../../test/support/http-server.ts';
+import { MemoryNodeApi } from '../../../test/support/memory-node-api.ts';
 import { WaitingStore } from '../../../test/support/memory-node-apis.ts';
 import { FatalError, StoreError } from '../../platform/contracts/errors.ts';
 import type { GetResult } from '../../replication/coordinator/api.ts';
-import { MemoryNodeApi } from '../../testing/memory-node-api.ts';
 
 const edges: TestServer[] = [];
 afterEach(async () => {

@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
@@ -8,4 +8,11 @@ test('a reader that closes the output early, as `head` does, is no error', async
   program.stdout.destroy();
   const [stderr, [code]] = await Promise.all([text(program.stderr), once(program, 'exit')]);
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
+});
+
+test('the help fits on one screen', () => {
+  const lines = execFileSync(process.execPath, ['dist/bench/run.js', '--help'], { encoding: 'utf8' }).split('\n');
+  expect(lines[0]).toMatch(/^Usage: quorate bench/);
+  expect(lines.slice(0, -1).length).toBeLessThanOrEqual(40);
+  expect(lines.filter((line) => line.length > 100)).toEqual([]);
 });

@@ -23,14 +23,12 @@ async function measure(...options: readonly string[]) {
 
 describe('the benchmark of quorums', () => {
   it('finds stale reads only where quorums do not overlap, and leaves no data', async () => {
-    const page = join(folder, 'page.html');
     const briefly = ['--nodes', '2', '--seconds', '1', '--warmup-requests', '0', '--connections', '16'];
-    const { rows } = await measure(...briefly, '--delay', '50ms', '--data', folder, '--html', page);
+    const { rows } = await measure(...briefly, '--delay', '50ms', '--data', folder);
     expect(rows.map(({ staleReads }) => staleReads > 0)).toEqual([true, false, false, false]);
     for (const { blindWrite, r1Write, contextWrite } of rows)
       expect([blindWrite.requests, r1Write.requests, contextWrite.requests]).not.toContain(0);
-    expect(readFileSync(page, 'utf8').match(/<g /g)).toHaveLength(4);
-    expect(readdirSync(folder)).toEqual(['page.html', 'report.json']);
+    expect(readdirSync(folder)).toEqual(['report.json']);
   });
 
   it('measures strict and sloppy quorums while a node is down', async () => {
@@ -74,7 +72,7 @@ describe('the benchmark of quorums', () => {
     [['--delay', '1s'], 'from 0 to 100'],
     [['--n', '4'], '--n 4 is more than --nodes 3'],
     [['--down', '3'], '--down 3 leaves none of --nodes 3'],
-    [['--html', join(folder, 'missing', 'page.html')], 'ENOENT'],
+    [['--json', join(folder, 'missing', 'report.json')], 'ENOENT'],
   ])('rejects %j before it starts a node', async (options, message) => {
     const { code, stdout, stderr } = await start(...options).finish();
     expect({ hasFailed: code !== 0, stdout: `${stdout}` }).toEqual({ hasFailed: true, stdout: '' });

@@ -1,7 +1,7 @@
 /**
  * `quorate bench` with few keys: that every part runs, and that its report says what was asked. No figure is judged.
  */
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -29,7 +29,7 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 async function report(name: string, ...args: readonly string[]): Promise<BenchReport> {
   const file = join(folder, `${name}.json`);
-  const { code, stderr } = await run(...SMALL, '--json', file, '--html', join(folder, `${name}.html`), ...args);
+  const { code, stderr } = await run(...SMALL, '--json', file, ...args);
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
   return readReport(file);
 }
@@ -51,11 +51,10 @@ async function fakeNode(statusOf: (path: string) => number) {
 }
 
 describe('the benchmark', () => {
-  it('asks a local cluster of all that can be compared, and shows it on a page', async () => {
-    const found = await report('shared', '--part', 'main', '--part', 'open-loop', '--part', 'matrix', '--part', 'ycsb');
+  it('measures plain requests and YCSB on a local cluster', async () => {
+    const found = await report('shared', '--part', 'main', '--part', 'ycsb');
     expect(found.targets.map(({ store, nodes, durability }) => [store, nodes, durability])).toEqual([
       ['quorate', 3, 'flush'],
-      ['memory', 1, 'none'],
     ]);
     expect(workloads(found, 'main', 'Quorate')).toEqual([
       'PUT w=2',
@@ -67,26 +66,10 @@ describe('the benchmark', () => {
     const own = found.series.filter(({ generator, loop }) => generator === 'sessions' && loop.kind === 'closed');
     expect(own.map(({ workload }) => workload)).toEqual(['PUT w=2, ring-aware', 'YCSB F', 'read-modify-write']);
     expect(workloads(found, 'ycsb', 'Quorate')).toHaveLength(7);
-    const matrix = found.series.filter(({ section }) => section === 'matrix');
-    expect(new Set(matrix.map(({ r, w }) => `${r}/${w}`)).size).toBe(9);
-    const open = found.series.flatMap(({ loop }) => (loop.kind === 'open' ? [loop.ratePerS] : []));
-    expect(open).toHaveLength(11);
     for (const { median } of found.series) expect(median.errors).toEqual({});
     // On a busy machine nothing may be answered in so short a time.
     const answered = found.series.filter(({ median }) => median.operationsPerS > 0);
     expect(answered.length).toBeGreaterThan(found.series.length / 4);
-    const page = readFileSync(join(folder, 'shared.html'), 'utf8');
-    expect(page).toContain('<svg');
-    expect(page).not.toMatch(/(?:src|href)="http/);
-  });
-
-  it('kills a node and starts it again while it asks', async () => {
-    const { series } = await report('outage', '--part', 'outage');
-    const story = series.find(({ events }) => events.length > 0);
-    expect(story?.events.map(({ text }) => text)).toEqual(['n3 is killed', 'n3 is started', 'n3 serves']);
-    expect(series.map(({ workload }) => workload)).toContain('one node down');
-    const answered = story?.timeline.filter(({ operations }) => operations > 0) ?? [];
-    expect(answered.length).toBeGreaterThan((story?.timeline.length ?? 0) / 2);
   });
 
   it('prints a short table with --quick, and warns exactly if its report says that the machine was busy', async () => {
@@ -95,7 +78,7 @@ describe('the benchmark', () => {
     expect(code).toBe(0);
     expect(stdout.toString()).toMatch(/\ntarget +workload .*ops\/s +p50 ms +p99 ms +errors\n/);
     const { machine, series } = await readReport(file);
-    expect(series).toHaveLength(7);
+    expect(series).toHaveLength(5);
     expect(machine.busyShare).toBeDefined();
     expect(stdout.toString().startsWith('warning: other programs use ')).toBe(isBusy(machine));
   });
@@ -115,35 +98,15 @@ describe('the benchmark', () => {
     expect(lastLine).toContain(`npx quorate bucket bench-lww --delete --url ${url}`);
   });
 
+  it('sends one workload at a fixed rate', async () => {
+    const { series } = await report('rate', '--rate', '100', '--url', (await sharedCluster()).url('n1'));
+    expect(series).toMatchObject([{ section: 'workload', loop: { kind: 'open', ratePerS: 100 } }]);
+  });
+
   it('measures one workload, with the latencies of its reads and writes', async () => {
     const { series } = await report('one', '--reads', '60', '--r', '1', '--w', 'all', '--conflict', 'linearizable');
     expect(series).toMatchObject([{ section: 'workload', workload: '60 % reads, linearizable', r: 1, w: 3 }]);
     expect(series[0]?.median.reads ?? series[0]?.median.writes).toBeDefined();
-  });
-
-  it('appends to the rooms of a timeline and reads their latest values, also with ring-aware clients', async () => {
-    const { urls } = await sharedCluster();
-    const cluster = urls.flatMap((url) => ['--url', url]);
-    // Each connection sends at least one request, so even a busy machine gets both reads and appends.
-    const { series } = await report('timeline', '--workload', 'timeline', '--connections', '32', ...cluster);
-    expect(series.map(({ workload }) => workload)).toEqual([
-      'timeline, 50 % reads',
-      'timeline, 50 % reads, ring-aware',
-    ]);
-    for (const { median } of series) {
-      expect(median.errors).toEqual({});
-      expect([median.reads, median.writes]).not.toContain(undefined);
-    }
-    const latest = await fetch(`${urls[0]}/v1/kv/bench~room?prefix=room-0/&reverse=true&limit=1`);
-    expect(await latest.json()).toMatchObject({ keys: [expect.stringMatching(/^room-0\/[1-9]\d{12}-/)] });
-  });
-
-  it('says that a timeline needs partition keys if the cluster refuses its bucket', async () => {
-    const { url, close } = await fakeNode((path) => (path.startsWith('/v1/kv/') ? 400 : 200));
-    const { code, stderr } = await run(...SMALL, '--url', url, '--workload', 'timeline');
-    close();
-    expect(code).toBe(1);
-    expect(stderr).toMatch(/^quorate bench: --workload timeline needs a bucket with partition keys, .*400.*\n$/);
   });
 
   it('prints and stores its figures, but calls them invalid, if requests have failed', async () => {
@@ -159,12 +122,12 @@ describe('the benchmark', () => {
 
   it('keeps what was measured when it cannot go on', async () => {
     const { url, close } = await fakeNode((path) => {
-      // Only the matrix asks so.
-      if (path.endsWith('?r=3')) close();
+      // Only the listings of YCSB ask so.
+      if (path.includes('?start=')) close();
       return 200;
     });
     const file = join(folder, 'cut-short.json');
-    const parts = ['--part', 'main', '--part', 'matrix', '--json', file, '--url', url];
+    const parts = ['--part', 'main', '--part', 'ycsb', '--repetitions', '2', '--json', file, '--url', url];
     const { code, stderr } = await run(...SMALL, ...parts);
     expect({ code, lines: stderr.trim().split('\n').length }).toEqual({ code: 1, lines: 1 });
     const found = await readReport(file);
@@ -188,9 +151,9 @@ describe('the benchmark', () => {
   it('prints and writes the finished rounds when it is interrupted', async () => {
     const cluster = await LocalCluster.start({ nodes: 1 });
     await cluster.during(async () => {
-      const [json, html] = [join(folder, 'interrupted.json'), join(folder, 'interrupted.html')];
+      const json = join(folder, 'interrupted.json');
       const load = ['--reads', '0', '--keys', '1', '--connections', '1', '--warmup', '0', '--seconds', '0.2'];
-      const output = ['--repetitions', '100', '--json', json, '--html', html];
+      const output = ['--repetitions', '100', '--json', json];
       const program = new BenchProgram('src/main.js', ['bench', '--url', cluster.url('n1'), ...load, ...output]);
       await program.until(/round (?:[2-9]|\d\d) of 100/);
       program.child.kill('SIGINT');
@@ -200,7 +163,6 @@ describe('the benchmark', () => {
         failure: expect.stringContaining('SIGINT'),
         series: { length: 1 },
       });
-      expect(readFileSync(html, 'utf8')).toContain('interrupted by SIGINT');
     });
   });
 
@@ -208,7 +170,7 @@ describe('the benchmark', () => {
     [['--json', '/none/report.json'], 1, /ENOENT.*\/none\/report\.json/],
     [['--keys', 'many'], 2, /Expected a whole number/],
     [['--url', `http://${CLOSED}`, '--part', 'main'], 1, CLOSED],
-    [['compare', 'no.json', 'no.json'], 1, /no\.json/],
+    [['overload', '--part', 'capacity'], 2, /unknown command 'overload': expected one of quorums, /],
   ])('says in one line why %j cannot be done', async (args, code, message) => {
     const result = await run(...args);
     expect(result.code).toBe(code);

@@ -1,7 +1,7 @@
 /** Streamed batches behind the manual's nginx. */
 import { expect, it, onTestFinished } from 'vitest';
-import { MemoryNodeApi } from '../../../src/testing/memory-node-api.ts';
 import { startHttp } from '../../support/http-server.ts';
+import { MemoryNodeApi } from '../../support/memory-node-api.ts';
 import { hasNginx, startDocumentedNginx } from '../support/nginx.ts';
 
 it.skipIf(!hasNginx)('a response that is cut off does not look complete, since its lines were applied', async () => {

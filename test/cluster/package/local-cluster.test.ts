@@ -2,13 +2,11 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { metric, metricsOf, parseMetrics, sentBytes, settledMetrics } from '../../../bench/cluster/metrics.ts';
 import { ProcessMeter, readings } from '../../../bench/cluster/process-meter.ts';
-import { memoryTarget } from '../../../bench/command/memory-target.ts';
 import { machine } from '../../../bench/report/machine.ts';
 import { LocalCluster } from '../../../src/testing/local-cluster.ts';
 import { Program } from '../../support/child-process.ts';
@@ -122,31 +120,12 @@ describe('the end of a benchmark', () => {
     expect(readdirSync(folder)).toEqual([]);
   });
 
-  it.each(['SIGINT', 'SIGKILL'] as const)('by %s takes the server in memory with it', async (signal) => {
-    const program = new Program('test/programs/memory-server.js', []);
-    const [, pid] = await program.until(/^server (\d+)$/m);
-    program.child.kill(signal);
-    expect(await program.ended()).toMatchObject({ signal, stderr: '' });
-    await gone(Number(pid));
-  });
-
   it('by SIGKILL takes its nodes and their data with it', async () => {
     const { program, pid } = await started('waits');
     program.child.kill('SIGKILL');
     await program.ended();
     await gone(pid);
     expect(readdirSync(folder)).toEqual([]);
-  });
-});
-
-describe('the server in memory', () => {
-  it('is an error when it cannot be started', async () => {
-    const taken = createServer();
-    await new Promise<void>((resolve) => taken.listen(0, '127.0.0.1', resolve));
-    const address = taken.address();
-    const port = typeof address === 'object' ? address?.port : undefined;
-    await expect(memoryTarget(port)).rejects.toThrow('EADDRINUSE');
-    taken.close();
   });
 });
 
@@ -159,7 +138,6 @@ describe('what a node tells of itself', () => {
   it('is read sample by sample', () => {
     expect(metric(metrics, 'objects')).toBe(7);
     expect(sentBytes(metrics)).toBe(430);
-    expect(sentBytes(metrics, ['sync'])).toBe(30);
   });
 
   it('is added to what others tell', () => {
@@ -168,7 +146,6 @@ describe('what a node tells of itself', () => {
 
   it('is no zero where a name is mistyped', () => {
     expect(() => metric(metrics, 'object')).toThrow('no metric quorate_object');
-    expect(() => sentBytes(metrics, ['synch'])).toThrow('no metric');
   });
 });
 

@@ -5,10 +5,10 @@ import { Buckets } from '../../../src/server/redis/keys/buckets.ts';
 import { updateOf } from '../../../src/server/redis/keys/update.ts';
 import { KeyAccess } from '../../../src/server/redis/procedures/procedure.ts';
 import { encodeReply } from '../../../src/server/redis/protocol/reply.ts';
-import { MemoryNodeApi } from '../../../src/testing/memory-node-api.ts';
 import { JUST_SENT } from '../../support/cluster-redis.ts';
 import { httpOptions } from '../../support/http-server.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
+import { MemoryNodeApi } from '../../support/memory-node-api.ts';
 import { isReply } from '../../support/messages.ts';
 import { get } from '../../support/requests.ts';
 

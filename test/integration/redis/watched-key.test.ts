@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { MemoryNodeApi } from '../../../src/testing/memory-node-api.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
+import { MemoryNodeApi } from '../../support/memory-node-api.ts';
 import { startRedis, TestClient } from '../../support/redis-server.ts';
 import { get } from '../../support/requests.ts';
 

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { startHttp } from '../../../../test/support/http-server.ts';
+import { MemoryNodeApi } from '../../../../test/support/memory-node-api.ts';
 import { PartitionedStore } from '../../../../test/support/memory-node-apis.ts';
-import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
 
 it.each(['/v1/buckets/b', '/v1/cluster/settings'])(
   'the response to PUT %s names the members that have not confirmed it, if there are any',

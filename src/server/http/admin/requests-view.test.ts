@@ -1,11 +1,11 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { startHttp, type TestServer } from '../../../../test/support/http-server.ts';
 import { ManualClock } from '../../../../test/support/manual-clock.ts';
+import { MemoryNodeApi } from '../../../../test/support/memory-node-api.ts';
 import { RequestHistory, type RequestsView } from '../../../admin/request-history.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { GetRequest, GetResult } from '../../../replication/coordinator/api.ts';
 import { SlowBulkRequests } from '../../../replication/coordinator/slow-log.ts';
-import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
 
 const JSON_TYPE = 'Content-Type: application/json';
 

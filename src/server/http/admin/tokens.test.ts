@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startHttp, type TestResponse, type TestServer } from '../../../../test/support/http-server.ts';
+import { MemoryNodeApi } from '../../../../test/support/memory-node-api.ts';
 import type { NewToken } from '../../../admin/api.ts';
-import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
 
 const OPERATOR = 'qt_operator_0123456789012345678901234567890123456789012';
 const store = new MemoryNodeApi();

@@ -3,8 +3,8 @@ import { createInterface } from 'node:readline';
 import { afterEach, describe, expect, test } from 'vitest';
 import { connectTo, requestBytes, startHttp, type TestServer } from '../../../../test/support/http-server.ts';
 import { ManualClock } from '../../../../test/support/manual-clock.ts';
+import { MemoryNodeApi } from '../../../../test/support/memory-node-api.ts';
 import { WaitingStore } from '../../../../test/support/memory-node-apis.ts';
-import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
 
 const edges: TestServer[] = [];
 afterEach(async () => {

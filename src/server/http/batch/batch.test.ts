@@ -2,9 +2,9 @@ import { pack, unpack } from 'msgpackr';
 import { afterEach, describe, expect, test } from 'vitest';
 import { httpOptions, startHttp, type TestServer } from '../../../../test/support/http-server.ts';
 import { ManualClock } from '../../../../test/support/manual-clock.ts';
+import { MemoryNodeApi } from '../../../../test/support/memory-node-api.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { GetRequest, GetResult, WriteRequest, WriteResult } from '../../../replication/coordinator/api.ts';
-import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
 import { OPERATION_BYTES } from '../../serving/operation-window.ts';
 import { createHttpServer } from '../server.ts';
 

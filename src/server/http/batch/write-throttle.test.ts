@@ -9,7 +9,7 @@ import {
   type TestServer,
 } from '../../../../test/support/http-server.ts';
 import { ManualClock } from '../../../../test/support/manual-clock.ts';
-import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
+import { MemoryNodeApi } from '../../../../test/support/memory-node-api.ts';
 import { type ThrottleWait, WriteThrottle } from './write-throttle.ts';
 
 let clock: ManualClock;

@@ -9,6 +9,7 @@ import {
   type TestResponse,
   type TestServer,
 } from '../../../../test/support/http-server.ts';
+import { MemoryNodeApi } from '../../../../test/support/memory-node-api.ts';
 import { actorOf } from '../../../core/causality/dot.ts';
 import { logIndex, memberNumber } from '../../../core/ids.ts';
 import type {
@@ -18,7 +19,6 @@ import type {
   WriteRequest,
   WriteResult,
 } from '../../../replication/coordinator/api.ts';
-import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
 import type { HttpLimits } from '../http-limits.ts';
 
 const MIB = 1024 * 1024;

@@ -10,9 +10,9 @@ import {
   type TestResponse,
   type TestServer,
 } from '../../../../test/support/http-server.ts';
+import { MemoryNodeApi } from '../../../../test/support/memory-node-api.ts';
 import { LargeStore, LateStore, WaitingStore } from '../../../../test/support/memory-node-apis.ts';
 import type { GetRequest, GetResult } from '../../../replication/coordinator/api.ts';
-import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
 import type { HttpLimits } from '../http-limits.ts';
 
 /** Longer than any test runs: what ends earlier did not wait for this timeout. */

@@ -9,8 +9,8 @@ import {
   type TestResponse,
   type TestServer,
 } from '../../../../test/support/http-server.ts';
+import { MemoryNodeApi } from '../../../../test/support/memory-node-api.ts';
 import { WaitingStore } from '../../../../test/support/memory-node-apis.ts';
-import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
 import type { HttpLimits } from '../http-limits.ts';
 
 const MIB = 1024 * 1024;

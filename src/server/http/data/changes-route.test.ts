@@ -8,9 +8,9 @@ import {
   type TestServer,
 } from '../../../../test/support/http-server.ts';
 import { ManualClock } from '../../../../test/support/manual-clock.ts';
+import { MemoryNodeApi } from '../../../../test/support/memory-node-api.ts';
 import type { FeedRequest, FeedStep } from '../../../features/feeds/change-feed.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
-import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
 
 const edges: TestServer[] = [];
 afterEach(async () => {

@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startHttp, type TestServer } from '../../../../test/support/http-server.ts';
+import { MemoryNodeApi } from '../../../../test/support/memory-node-api.ts';
 import { epoch, nodeId } from '../../../core/ids.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { GetRequest, GetResult, WriteRequest, WriteResult } from '../../../replication/coordinator/api.ts';
 import type { ReadExplanation, WriteExplanation } from '../../../replication/coordinator/explanation.ts';
-import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
 
 const READ: ReadExplanation = {
   ...{ kind: 'read', coordinator: nodeId('n1'), epoch: epoch(1), required: 1 },

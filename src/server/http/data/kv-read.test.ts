@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startHttp, type TestResponse, type TestServer } from '../../../../test/support/http-server.ts';
+import { MemoryNodeApi } from '../../../../test/support/memory-node-api.ts';
 import type { GetRequest, GetResult } from '../../../replication/coordinator/api.ts';
-import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
 
 let http: TestServer;
 beforeAll(async () => {

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { startHttp, type TestServer } from '../../../../test/support/http-server.ts';
-import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
+import { MemoryNodeApi } from '../../../../test/support/memory-node-api.ts';
 
 let http: TestServer;
 beforeAll(async () => {

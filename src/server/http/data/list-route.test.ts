@@ -1,9 +1,9 @@
 import { unpack } from 'msgpackr';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { startHttp, type TestServer } from '../../../../test/support/http-server.ts';
+import { MemoryNodeApi } from '../../../../test/support/memory-node-api.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { ListKeysRequest, ListKeysResult } from '../../../replication/coordinator/api.ts';
-import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
 
 /** Records the requests, and serves no more than `pages` listings. */
 class ListedStore extends MemoryNodeApi {

@@ -9,8 +9,8 @@ import {
   startHttp,
   type TestServer,
 } from '../../../../test/support/http-server.ts';
+import { MemoryNodeApi } from '../../../../test/support/memory-node-api.ts';
 import type { WriteRequest, WriteResult } from '../../../replication/coordinator/api.ts';
-import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
 import { parseJson } from './request-body.ts';
 
 class CountingStore extends MemoryNodeApi {

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startHttp, type TestServer } from '../../../../test/support/http-server.ts';
+import { MemoryNodeApi } from '../../../../test/support/memory-node-api.ts';
 import type { GetRequest, GetResult, WriteRequest, WriteResult } from '../../../replication/coordinator/api.ts';
-import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
 
 const TRACE = '0af7651916cd43dd8448eb211c80319c';
 const VALID = `00-${TRACE}-b7ad6b7169203331-01`;

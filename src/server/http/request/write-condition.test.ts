@@ -1,9 +1,9 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { httpOptions } from '../../../../test/support/http-server.ts';
+import { MemoryNodeApi } from '../../../../test/support/memory-node-api.ts';
 import { parseDot } from '../../../core/causality/dot.ts';
 import type { Condition } from '../../../core/condition.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
-import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
 import { HttpContext } from '../http-context.ts';
 import { noHeaders } from './request-headers.ts';
 import { writeCondition } from './write-condition.ts';

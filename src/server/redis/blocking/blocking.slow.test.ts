@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { MemoryNodeApi } from '../../../../test/support/memory-node-api.ts';
 import { encoded, startRedis, TestClient } from '../../../../test/support/redis-server.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { GetRequest, GetResult } from '../../../replication/coordinator/api.ts';
-import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
 
 let redis: Awaited<ReturnType<typeof startRedis>>;
 let client: TestClient;

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { connectTo, readResponses, requestBytes } from '../../../../test/support/http-server.ts';
+import { MemoryNodeApi } from '../../../../test/support/memory-node-api.ts';
 import { encoded, startRedis, TestClient } from '../../../../test/support/redis-server.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
-import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
 
 let redis: Awaited<ReturnType<typeof startRedis>>;
 let client: TestClient;

@@ -1,10 +1,10 @@
 /** Rule no-late-writes for the commands of a pipeline, which wait for those before them. */
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { ManualClock } from '../../../../test/support/manual-clock.ts';
+import { MemoryNodeApi } from '../../../../test/support/memory-node-api.ts';
 import { encoded, startRedis, TestClient } from '../../../../test/support/redis-server.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import { PauseDetector } from '../../../replication/membership/failure-detection/heartbeats.ts';
-import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
 import { AdmissionControl } from '../../serving/admission/admission-control.ts';
 import { CommandGate } from './command-gate.ts';
 import { Connection } from './connection.ts';

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { MemoryNodeApi } from '../../../../test/support/memory-node-api.ts';
 import { startRedis, TestClient } from '../../../../test/support/redis-server.ts';
 import type { ClientNode } from '../../../admin/api.ts';
 import { nodeId } from '../../../core/ids.ts';
-import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
 
 /** Three nodes: this is the first, and the last is unreachable. */
 class ClusterStore extends MemoryNodeApi {

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { MemoryNodeApi } from '../../../../test/support/memory-node-api.ts';
 import { startRedis, TestClient } from '../../../../test/support/redis-server.ts';
-import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
 
 /** Records which operations are in flight concurrently. None completes before the next event-loop tick. */
 class WatchedStore extends MemoryNodeApi {

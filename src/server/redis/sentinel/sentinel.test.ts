@@ -1,12 +1,12 @@
 /** Sends what the source of each library sends to a sentinel, and checks what that source checks. */
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { MemoryNodeApi } from '../../../../test/support/memory-node-api.ts';
 import { encoded, startRedis, TestClient } from '../../../../test/support/redis-server.ts';
 import type { ClientNode } from '../../../admin/api.ts';
 import { parseScope } from '../../../core/access/access-rules.ts';
 import type { ClusterAccess } from '../../../core/cluster/access.ts';
 import { nodeId } from '../../../core/ids.ts';
 import { systemRandom } from '../../../platform/system/system-random.ts';
-import { MemoryNodeApi } from '../../../testing/memory-node-api.ts';
 import { newToken } from '../../serving/guard.ts';
 
 /** Three nodes: this is the first, and the last has run longest. */

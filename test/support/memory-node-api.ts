@@ -1,21 +1,21 @@
-import type * as admin from '../admin/api.ts';
-import type { HealthView } from '../admin/health/health.ts';
-import type { NodesView } from '../admin/node-states.ts';
-import type { QuorumAim, QuorumsView } from '../admin/quorums-view.ts';
-import { RequestHistory } from '../admin/request-history.ts';
-import type { SyncView } from '../admin/sync-view.ts';
-import { actorOf, sameDot } from '../core/causality/dot.ts';
-import { expiryTimeMs, timestampAt } from '../core/causality/timestamp.ts';
+import type * as admin from '../../src/admin/api.ts';
+import type { HealthView } from '../../src/admin/health/health.ts';
+import type { NodesView } from '../../src/admin/node-states.ts';
+import type { QuorumAim, QuorumsView } from '../../src/admin/quorums-view.ts';
+import { RequestHistory } from '../../src/admin/request-history.ts';
+import type { SyncView } from '../../src/admin/sync-view.ts';
+import { actorOf, sameDot } from '../../src/core/causality/dot.ts';
+import { expiryTimeMs, timestampAt } from '../../src/core/causality/timestamp.ts';
 import {
   type AccessChange,
   type AccessToken,
   type ClusterAccess,
   changedAccess,
   UNSECURED,
-} from '../core/cluster/access.ts';
-import { type BucketProperties, type Consistency, UNLIMITED } from '../core/cluster/bucket-properties.ts';
-import { type ClusterSettings, quorumDefaults } from '../core/cluster/cluster-state.ts';
-import { isUnchanged } from '../core/condition.ts';
+} from '../../src/core/cluster/access.ts';
+import { type BucketProperties, type Consistency, UNLIMITED } from '../../src/core/cluster/bucket-properties.ts';
+import { type ClusterSettings, quorumDefaults } from '../../src/core/cluster/cluster-state.ts';
+import { isUnchanged } from '../../src/core/condition.ts';
 import {
   bucketOf,
   compareKeys,
@@ -28,15 +28,15 @@ import {
   type ObjectKey,
   objectKey,
   partition,
-} from '../core/ids.ts';
-import type { Put, Update } from '../core/key-change.ts';
-import { keyOrder } from '../core/key-order.ts';
-import { keyRange } from '../core/key-range.ts';
-import { ChangeSignal } from '../features/feeds/change-signal.ts';
-import { StoreError } from '../platform/contracts/errors.ts';
-import { systemClock } from '../platform/system/system-clock.ts';
-import type * as api from '../replication/coordinator/api.ts';
-import { SlowBulkRequests, type SlowRequest } from '../replication/coordinator/slow-log.ts';
+} from '../../src/core/ids.ts';
+import type { Put, Update } from '../../src/core/key-change.ts';
+import { keyOrder } from '../../src/core/key-order.ts';
+import { keyRange } from '../../src/core/key-range.ts';
+import { ChangeSignal } from '../../src/features/feeds/change-signal.ts';
+import { StoreError } from '../../src/platform/contracts/errors.ts';
+import { systemClock } from '../../src/platform/system/system-clock.ts';
+import type * as api from '../../src/replication/coordinator/api.ts';
+import { SlowBulkRequests, type SlowRequest } from '../../src/replication/coordinator/slow-log.ts';
 
 interface Entry {
   readonly siblings: readonly api.SiblingView[];
@@ -63,7 +63,7 @@ function holds(condition: api.WriteRequest['condition'], entry: Entry): boolean 
 }
 
 /**
- * A `NodeApi` of one replica in memory, for tests and benchmarks of the servers. A context is the counter up to which
+ * A `NodeApi` of one replica in memory, for tests of the servers. A context is the counter up to which
  * all writes are covered, then the single counters above it.
  */
 export class MemoryNodeApi implements admin.NodeApi, api.KeyApi {
