@@ -43,8 +43,6 @@ function shortfallOf({ isComplete, isDegraded }: ListKeysResult): number {
 /** Serves all keys to this node's clients: by Paxos in linearizable buckets, and by quorums in all others. */
 export class KeyService implements KeyApi {
   private readonly restartGet = (request: GetRequest) => this.startGet(request);
-  /** The other writes of its batch have long been sent. */
-  private readonly restartWrite = (request: WriteRequest, times: WriteTimes) => this.startWrite(request, 0, times);
 
   constructor(
     private readonly eventual: EventualDeps,
@@ -158,8 +156,10 @@ export class KeyService implements KeyApi {
 
   /** `batchSize`: how many writes share messages with it, itself included. 0 if it is in no batch. */
   private writeNow(request: WriteRequest, batchSize: number): Promise<WriteResult> {
-    const restartable = new RestartableRequest(this.eventual, request, this.restartWrite);
-    return this.startWrite(request, batchSize, restartable, restartable);
+    const times: WriteTimes = { arrivedAt: undefined, sent: undefined };
+    // At a restart, the other writes of its batch have long been sent.
+    const recovery = new RestartableRequest(this.eventual, request, (rest) => this.startWrite(rest, 0, times));
+    return this.startWrite(request, batchSize, times, recovery);
   }
 
   private startWrite(

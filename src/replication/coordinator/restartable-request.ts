@@ -46,10 +46,8 @@ export interface Recovery<Result> {
  * (`Ownership`), and their heartbeats have announced that epoch by then.
  */
 export class RestartableRequest<Request extends GetRequest | WriteRequest | ListKeysRequest, Result>
-  implements Recovery<Result>, WriteTimes
+  implements Recovery<Result>
 {
-  arrivedAt: Timestamp | undefined;
-  sent: Timestamp | undefined;
   private readonly propertiesEpoch: number;
   /** The view of the latest start. */
   private view: MembershipView | undefined;
@@ -58,7 +56,7 @@ export class RestartableRequest<Request extends GetRequest | WriteRequest | List
   constructor(
     private readonly deps: RestartDeps,
     private readonly request: Request,
-    private readonly restart: (request: Request, times: WriteTimes) => Promise<Result>,
+    private readonly restart: (request: Request) => Promise<Result>,
   ) {
     this.propertiesEpoch = deps.properties.epoch;
     this.view = deps.currentView();
@@ -80,7 +78,7 @@ export class RestartableRequest<Request extends GetRequest | WriteRequest | List
     // The write must not reach a bucket that has replaced its own meanwhile (rule bucket-stays-deleted).
     const guard = 'change' in request && { readIn: request.readIn ?? epochOf(this.propertiesEpoch) };
     this.view = deps.currentView();
-    return this.restart({ ...rest, ...guard }, this).catch((error: unknown) => this.recover(error, startedMs));
+    return this.restart({ ...rest, ...guard }).catch((error: unknown) => this.recover(error, startedMs));
   }
 
   private isRestartable(error: unknown): boolean {
