@@ -52,6 +52,7 @@ import { BatchSender } from './many-keys/batch-sender.ts';
 import { readInBatch, writeInBatch } from './many-keys/batched-calls.ts';
 import { CallBatcher } from './many-keys/call-batcher.ts';
 import { changeFeed } from './many-keys/change-feed.ts';
+import { PACKED_OR_JSON } from './many-keys/decoded-body.ts';
 import {
   allPages,
   type ListedEntry,
@@ -461,7 +462,7 @@ export class QuorateClient extends ClusterAdmin {
    */
   async list(bucket: string, options: ListOptions = {}): Promise<ListPage> {
     checkOptions(options, 'list');
-    const accept = options.values ? 'application/msgpack, application/json;q=0.5' : 'application/json';
+    const accept = options.values ? PACKED_OR_JSON : 'application/json';
     return this.listAs(bucket, options, accept, (response) => listPage(response, bucket));
   }
 

@@ -1,6 +1,9 @@
 import { unpack } from 'msgpackr';
 import { badResponse, jsonOf, type NodeResponse } from '../requests/response.ts';
 
+/** The `Accept` of responses with values. A node sends JSON if MessagePack would alter them. */
+export const PACKED_OR_JSON = 'application/msgpack, application/json;q=0.5';
+
 /** In MessagePack it is a number, which no response is. */
 const OPENING_BRACE = 0x7b;
 

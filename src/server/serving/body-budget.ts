@@ -12,8 +12,8 @@ export const LARGE_SHARE = 15 / 16;
 
 /**
  * A memory budget for request bodies and their operations, until they have a response, and for responses, until they
- * are read. A single body may exceed it while nothing else is held, so that a key's siblings remain readable. When it is
- * exhausted, responses to stalled clients are aborted first, and only then is the new body rejected.
+ * are read. A single body or batch may exceed it while nothing else is held, so that each legal request can be served.
+ * When it is exhausted, responses to stalled clients are aborted first, and only then is the new body rejected.
  */
 export class BodyBudget {
   rejected = 0;
@@ -43,6 +43,12 @@ export class BodyBudget {
   grow(holder: Holder, bytes: number, addedBytes: number): void {
     this.hold(holder, holder.heldBytes - bytes);
     this.take(holder, bytes + addedBytes);
+  }
+
+  /** Adds to what a request holds, and always succeeds if it is alone: a retry would do no better. Errors: `overloaded`. */
+  takeMore(holder: Holder, bytes: number): void {
+    if (this.bodyBytes === holder.heldBytes) this.hold(holder, holder.heldBytes + bytes);
+    else this.take(holder, bytes);
   }
 
   /** Whether the bytes fit into this share of the budget. */

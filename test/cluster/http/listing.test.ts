@@ -1,4 +1,5 @@
 /** A bucket is listed while clients write to it and a node dies. Real processes. */
+import { pack } from 'msgpackr';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
 import { quorate } from '../../support/command-line.ts';
@@ -89,4 +90,24 @@ it('gives the Node client values of their own, and the operation of a map unchan
     (await client.list('packed', { prefix, values: true })).entries[0]?.siblings[0];
   expect((await siblingOf('text'))?.value).toStrictEqual(Buffer.from('ok'));
   expect(JSON.stringify((await siblingOf('map'))?.operation)).toBe(JSON.stringify({ update: fields }));
+});
+
+it('a batch is as exact as a listing, but comes as JSON only for a client that asks for that', async () => {
+  const fields = JSON.parse('{"__proto__":{"assign":"\\ud800"}}');
+  await client.map('batched', 'map').update(fields);
+  const getMap = (accept: string) =>
+    fetch(`http://127.0.0.1:${cluster.httpPort('n1')}/v1/batch/batched`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/msgpack', accept },
+      body: pack({ items: [{ op: 'get', key: 'map' }] }),
+    });
+  const exact = await getMap('application/msgpack, application/json;q=0.5');
+  expect(await exact.text()).toContain(`"operation":${JSON.stringify({ update: fields })}`);
+  for (const accept of ['*/*', 'application/json, */*', 'application/msgpack'])
+    expect((await getMap(accept)).headers.get('content-type')).toBe('application/msgpack');
+
+  const [value, meta] = [Buffer.from([0, 255]), JSON.parse('{"__proto__":"kept"}')];
+  await client.put('batched', 'bytes', value, { meta });
+  const [read] = await client.batch('batched', [{ op: 'get', key: 'bytes' }]);
+  expect(read?.kind === 'value' && [read.value, Object.entries(read.meta)]).toEqual([value, [['__proto__', 'kept']]]);
 });

@@ -19,7 +19,7 @@ import { badHeader, rejectContentEncoding } from '../request/request-headers.ts'
 import { BATCH_PREFIX, decodeBucket } from '../request/request-target.ts';
 import { backlogCheck, defaultTimeoutMs, takeTurn } from '../request/request-turn.ts';
 import { rejectConditionalWrite } from '../request/write-condition.ts';
-import { JSON_TYPE, LINES_TYPE, MESSAGE_PACK_TYPE } from '../response/representations.ts';
+import { JSON_TYPE, LINES_TYPE, MESSAGE_PACK_TYPE, prefersExactJson } from '../response/representations.ts';
 import { sendBytes } from '../response/response.ts';
 import { type BatchItem, isMapUpdate, readItems, withExactOperation } from './batch-items.ts';
 import {
@@ -106,7 +106,7 @@ async function serveBatch(runner: BatchRunner, format: Format): Promise<void> {
   const arrivedMs = clock.monotonicMs();
   runner.placeMs = arrivedMs;
   const sent = await parseInTurn(runner, format, body);
-  http.budget.take(ctx, sent.length * OPERATION_BYTES);
+  http.budget.takeMore(ctx, sent.length * OPERATION_BYTES);
   const items = await readItems(http, bucket, sent);
   const defaultMs = defaultTimeoutMs(http, body.length);
   if (items.some(({ change }) => change !== undefined)) {
@@ -122,10 +122,11 @@ async function serveBatch(runner: BatchRunner, format: Format): Promise<void> {
   if (items.length > SMALL_BATCH_ITEMS) await http.tickBudget.nextStep();
   const rejection = http.guard?.rejection(ctx);
   const outcomes = rejection === undefined ? done : done.map((outcome) => redacted(outcome, rejection));
-  const headers = [...http.newHeaders(), ...ofBucket, 'Content-Type', format.type];
+  const { type, write } = prefersExactJson(ctx.headers.accept, outcomes, siblingsOf) ? JSON_FORMAT : format;
+  const headers = [...http.newHeaders(), ...ofBucket, 'Content-Type', type];
   const epoch = epochOf(outcomes);
   if (epoch > 0) headers.push('Quorate-Epoch', String(epoch));
-  sendBytes(ctx, 200, headers, format.write(outcomes));
+  sendBytes(ctx, 200, headers, write(outcomes));
 }
 
 /**
@@ -157,6 +158,8 @@ async function waitForDisk(http: HttpContext, ctx: RequestContext, bytes: number
   const details = { outcome: 'not_applied', retryable: true, retryAfterS: 1 } as const;
   throw new StoreError('overloaded', 'batches outpace the disk', details);
 }
+
+const siblingsOf = (outcome: ItemOutcome) => (outcome.kind === 'failed' ? undefined : outcome.result.siblings);
 
 /** The latest epoch in which an item was served; 0 if none was. */
 function epochOf(outcomes: readonly ItemOutcome[]): number {
@@ -201,7 +204,7 @@ function runAll(
       if (valueBytes > 0 && valueBytes + bytes > valueBytesMax) {
         throw new StoreError('overloaded', `the values of one response exceed ${valueBytesMax} bytes: request fewer`);
       }
-      runner.http.budget.take(runner.ctx, bytes);
+      runner.http.budget.takeMore(runner.ctx, bytes);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       return withoutValues(outcome, error);

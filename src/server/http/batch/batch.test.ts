@@ -1,6 +1,14 @@
+import type { Socket } from 'node:net';
 import { pack, unpack } from 'msgpackr';
 import { afterEach, describe, expect, test } from 'vitest';
-import { httpOptions, startHttp, type TestServer } from '../../../../test/support/http-server.ts';
+import {
+  connectTo,
+  httpOptions,
+  readUntil,
+  requestBytes,
+  startHttp,
+  type TestServer,
+} from '../../../../test/support/http-server.ts';
 import { ManualClock } from '../../../../test/support/manual-clock.ts';
 import { MemoryNodeApi } from '../../../../test/support/memory-node-api.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
@@ -9,7 +17,9 @@ import { OPERATION_BYTES } from '../../serving/operation-window.ts';
 import { createHttpServer } from '../server.ts';
 
 const edges: TestServer[] = [];
+const others: Socket[] = [];
 afterEach(async () => {
+  for (const other of others.splice(0)) other.destroy();
   await Promise.all(edges.splice(0).map(({ server }) => server.close()));
 });
 
@@ -26,6 +36,14 @@ async function batch(http: TestServer, items: readonly unknown[], query = ''): P
   const response = await http.request('POST', `/v1/batch/b${query}`, [JSON_TYPE], JSON.stringify({ items }));
   expect(response).toMatchObject({ status: 200, headers: { 'content-type': 'application/json' } });
   return (response.json() as { items: unknown[] }).items;
+}
+
+/** It holds one byte of the memory for bodies until the test ends, so that no batch is alone. */
+async function beginOtherRequest(http: TestServer): Promise<void> {
+  const other = connectTo(http.port);
+  others.push(other);
+  other.write(requestBytes('PUT', '/v1/kv/b/other', ['Content-Length: 1', 'Expect: 100-continue']));
+  await readUntil(other, (text) => text.includes('100 Continue'));
 }
 
 describe('a batch', () => {
@@ -103,6 +121,7 @@ describe('a batch', () => {
 
   test('with returnvalue answers writes like reads, as far as the values fit', async () => {
     const http = await start(new MemoryNodeApi(), { bodyBytes: 7000 + 3 * OPERATION_BYTES });
+    await beginOtherRequest(http);
     const value = 'v'.repeat(2000);
     const put = (key: string) => ({ op: 'put', key, value });
     const responses = await batch(http, [put('a'), { op: 'delete', key: 'a' }, put('b')], '?returnvalue=true');
@@ -173,9 +192,20 @@ describe('a batch', () => {
     expect(store.most).toBe(3);
   });
 
-  test('answers values as far as they fit', async () => {
+  test('that is alone is served, even if its items exceed the memory for bodies', async () => {
+    const http = await start(new MemoryNodeApi(), { bodyBytes: 1024 * 1024 });
+    const keys = Array.from({ length: 1000 }, (_, i) => `key-${i}`);
+    const value = 'v'.repeat(100);
+    const puts = keys.map((key) => ({ op: 'put', key, value }));
+    expect(await batch(http, puts)).toMatchObject(keys.map(() => ({ status: 204 })));
+    const gets = keys.map((key) => ({ op: 'get', key }));
+    expect(await batch(http, gets)).toMatchObject(keys.map(() => ({ status: 200, value })));
+  });
+
+  test('answers values as far as they fit beside another request', async () => {
     const http = await start(new MemoryNodeApi(), { bodyBytes: 5000 + 4 * OPERATION_BYTES });
     await batch(http, [{ op: 'put', key: 'k', value: 'v'.repeat(2000) }]);
+    await beginOtherRequest(http);
     const responses = await batch(
       http,
       Array.from({ length: 4 }, () => ({ op: 'get', key: 'k' })),

@@ -13,7 +13,14 @@ import type { RequestContext } from '../request/request-context.ts';
 import { decodeBucket, KV_PREFIX } from '../request/request-target.ts';
 import { takeTurn } from '../request/request-turn.ts';
 import { rejectConditionalRead } from '../request/write-condition.ts';
-import { JSON_TYPE, LINES_TYPE, listedEtag, MESSAGE_PACK_TYPE, preferredType } from '../response/representations.ts';
+import {
+  JSON_TYPE,
+  LINES_TYPE,
+  listedEtag,
+  MESSAGE_PACK_TYPE,
+  preferredType,
+  prefersExactJson,
+} from '../response/representations.ts';
 import { sendBytes, sendEmpty, sendHead } from '../response/response.ts';
 import { ResponseChunk, type ResponseStream, sendStream } from '../response/response-stream.ts';
 
@@ -39,8 +46,8 @@ export async function serveList(http: HttpContext, ctx: RequestContext): Promise
   const request = { ...query, bucket, timeoutMs: leftMs(), limit: limit ?? LIST_LIMIT_MAX };
   await takeTurn(http, ctx, listingDemand(request, http.api.keys), timeoutMs);
   const page = await http.api.keys.list({ ...request, timeoutMs: leftMs() });
-  const isAltered = preferred === MESSAGE_PACK_TYPE && page.entries.some(needsJson);
-  const type = (isAltered ? preferredType(ctx.headers.accept, [JSON_TYPE]) : undefined) ?? preferred;
+  const isJson = preferred === MESSAGE_PACK_TYPE && prefersExactJson(ctx.headers.accept, page.entries, siblingsOf);
+  const type = isJson ? JSON_TYPE : preferred;
   const properties = JSON.stringify(http.api.ownProperties(bucket));
   const headers = [...http.newHeaders(), 'Content-Type', type, 'Vary', 'Accept', 'Quorate-Properties', properties];
   if (type === LINES_TYPE) {
@@ -58,10 +65,7 @@ export async function serveList(http: HttpContext, ctx: RequestContext): Promise
   sendBytes(ctx, 200, headers, body);
 }
 
-/** The operation of a map is any JSON. MessagePack has no lone surrogates, and msgpackr renames a field `__proto__`. */
-const needsJson = ({ found }: ListedEntry): boolean =>
-  found?.siblings.some(({ merged, meta }) => merged?.type === 'map' || meta.some(([name]) => name === '__proto__')) ===
-  true;
+const siblingsOf = ({ found }: ListedEntry) => found?.siblings;
 
 /** Large values cost several times as much in JSON as in MessagePack, which only copies them. */
 async function encodePage(http: HttpContext, page: ListKeysResult, type: string, hasValues: boolean): Promise<Buffer> {

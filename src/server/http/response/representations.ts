@@ -126,6 +126,23 @@ export function preferredType(accept: string | undefined, offers: readonly strin
   return best === 0 ? undefined : offers[qualities.indexOf(best)];
 }
 
+/** Whether MessagePack would alter one of the items, and the client prefers it but accepts JSON too. */
+export function prefersExactJson<Item>(
+  accept: string | undefined,
+  items: readonly Item[],
+  siblingsOf: (item: Item) => readonly SiblingView[] | undefined,
+): boolean {
+  return (
+    items.some((item) => siblingsOf(item)?.some(needsJson)) &&
+    preferredType(accept, [JSON_TYPE, MESSAGE_PACK_TYPE]) === MESSAGE_PACK_TYPE &&
+    preferredType(accept, [JSON_TYPE]) !== undefined
+  );
+}
+
+/** The operation of a map is any JSON. MessagePack has no lone surrogates, and msgpackr renames a field `__proto__`. */
+const needsJson = ({ merged, meta }: SiblingView): boolean =>
+  merged?.type === 'map' || meta.some(([name]) => name === '__proto__');
+
 function qualityOf(offer: string, ranges: readonly MediaRange[]): number {
   for (const wanted of [offer, offer.replace(/\/.*/, '/*'), '*/*']) {
     const matching = ranges.filter((range) => range.type === wanted);
