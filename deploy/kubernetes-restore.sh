@@ -26,7 +26,7 @@ ARRIVING=.restoring
 # Marks a copy that this run has checked. Another run of the script may have replaced the copies meanwhile.
 CHECKED=checked-$$-$(date +%s)
 
-# The functions that run in a claim. Their arguments are data folders.
+# The functions that run in a claim. Their arguments are data folders. `describe` marks a closed one with `closed:`.
 IN_CLAIM='
   folders() { ls | grep -xE "quorate-[0-9]+(\.[0-9]+)?" || true; }
   has_data() { [ -e "$1/state" ] || [ -e "$1/state.old" ] || [ -e "$1/log" ] || [ -e "$1/log.old" ]; }
@@ -49,7 +49,7 @@ IN_CLAIM='
     elif [ -e "$1/state" ]; then held="restored data"
     elif has_data "$1"; then held="the old data"
     else held="no data"; fi
-    if [ -e "$1/incomplete" ]; then echo "$held of $1, which refuses to start"; else echo "$held of $1"; fi
+    if [ -e "$1/incomplete" ]; then echo "closed:$held of $1"; else echo "$held of $1"; fi
   }'
 
 # `progress` becomes `copying` with step 1, `swapping` with step 3, and then `done`.
@@ -88,8 +88,8 @@ report() {
   [ "$progress" != swapping ] || unknown='its old data or the restored data: its helper pod does not answer'
   for ordinal in $ordinals; do
     held=$(in_claim "$ordinal" 'for one in $(folders); do describe "$one"; done' 2> /dev/null) || held=$unknown
-    echo "${held:-no data}" | sed "s/^/  data-quorate-$ordinal holds /"
-    case $held in *'refuses to start'*) is_closed=yes ;; esac
+    echo "${held:-no data}" | sed -e 's/^closed:\(.*\)/\1, which refuses to start/' -e "s/^/  data-quorate-$ordinal holds /"
+    case $held in *closed:*) is_closed=yes ;; esac
   done
   # An earlier run may have closed the folders.
   [ -z "${is_closed:-}" ] || [ "$progress" = swapping ] || echo 'Do not start the nodes.'

@@ -17,6 +17,8 @@ export interface ProblemFields {
   /** The outcome of a write: `not_applied` (proved, safe to retry) or `unknown`. */
   readonly outcome?: WriteOutcome;
   readonly retryable?: boolean;
+  /** The parameter, header or field of the body that the node has rejected, such as `r` or `items.3.ttl`. */
+  readonly field?: string;
   readonly epoch?: number;
   readonly required?: number;
   readonly acked?: readonly string[];

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { FatalError, messageOf, StoreError } from '../platform/contracts/errors.ts';
 import { Pacer } from '../platform/scheduling/pacer.ts';
+import { DamagedData } from './damaged-data.ts';
 import type { LogDevice, StateTable } from './devices.ts';
 import { diskSpaceOf, isNoSpace, makeFolder, syncFolder } from './disk.ts';
 import type { StorageEngine } from './engine.ts';
@@ -153,7 +154,7 @@ function causeOf(folder: string, failure: StoreError): Error {
 function fatal(folder: string, error: unknown, what = ''): FatalError {
   if (error instanceof FatalError) return error;
   const found = messageOf(error);
-  const reason = found.startsWith('Stored data ') ? `${found.replace(/\.$/, '')}. ${HOW_TO_REFILL}` : found;
+  const reason = error instanceof DamagedData ? `${found.replace(/\.$/, '')}. ${HOW_TO_REFILL}` : found;
   const message = isNoSpace(error) ? `no space left on ${folder}` : `data folder ${folder}${what}: ${reason}`;
   return new FatalError(message, 1, { cause: error });
 }

@@ -65,16 +65,16 @@ describe('throwIfFailed', () => {
     const failing = client.batch('b', ['k', 'refused', 'unknown'].map(put)).then(throwIfFailed);
     await expect(failing).rejects.toMatchObject({ code: 'quorum-impossible', cause: { outcome: 'not_applied' } });
     await expect(failing).rejects.toThrow(
-      /^2 of 3 items failed, 1 written. The first failure, at index 1: too few .* n2: down; n3: no resp/,
+      /^2 of 3 items failed, 1 written. The first failure concerns only the item at index 1: too few .* n2: down; n3: no resp/,
     );
   });
 
-  it('does not repeat that nothing was changed, which holds only for the failed item', () => {
+  it('says that the text of a failure holds only for its item', () => {
     const detail = 'the owners have not agreed in time; nothing was changed';
     const error = new ClientError({ code: 'quorum-not-met', title: 'Failed', detail, outcome: 'not_applied' });
     const written = { kind: 'written', context: '', facts: {} } as const;
     expect(() => throwIfFailed([written, written, { kind: 'failed', error }])).toThrow(
-      '1 of 3 items failed, 2 written. The first failure, at index 2: the owners have not agreed in time (',
+      `1 of 3 items failed, 2 written. The first failure concerns only the item at index 2: ${detail} (`,
     );
   });
 

@@ -29,7 +29,7 @@ import {
   withoutContent,
 } from '../values/results.ts';
 import { bytesOf, type EncodedBytes, encodeValue, hasBytes, type StoredValue } from '../values/stored-value.ts';
-import { decodedBody } from './decoded-body.ts';
+import { decodedBody, PACKED_OR_JSON } from './decoded-body.ts';
 
 export type BatchItem =
   | { readonly op: 'get'; readonly key: string }
@@ -78,13 +78,13 @@ export function throwIfFailed(results: readonly BatchResult[]): readonly (ReadRe
   if (first === undefined) return results.filter((result) => result.kind !== 'failed');
   const index = results.findIndex(({ kind }) => kind === 'failed');
   const written = results.filter(({ kind }) => kind === 'written').length;
-  const title = `${errors.length} of ${results.length} items failed, ${written} written. The first failure, at index ${index}`;
-  // What the node says about one item would read as a claim about the batch.
-  const detail = first.problem.detail.replace(/[;:] nothing was (?:stored|changed)/, '');
+  const counts = `${errors.length} of ${results.length} items failed, ${written} written`;
+  // What the node says of one item, such as that nothing was stored, must not read as a claim about the batch.
+  const title = `${counts}. The first failure concerns only the item at index ${index}`;
   const outcomes = errors.flatMap(({ outcome }) => outcome ?? []);
   const mayBeApplied = outcomes.includes('unknown') || written > 0;
   const outcome = mayBeApplied ? 'unknown' : outcomes[0];
-  throw new ClientError({ ...first.problem, title, detail, ...definedFields({ outcome }) }, { cause: first });
+  throw new ClientError({ ...first.problem, title, ...definedFields({ outcome }) }, { cause: first });
 }
 
 export interface SentItem extends Partial<CrdtOperation>, Pick<VersionOptions, 'idempotencyKey'> {
@@ -187,7 +187,8 @@ export function encodeBatch(items: readonly SentItem[]): {
 } {
   if (items.every(({ type, operation }) => type !== 'map' || isPackable(operation))) {
     const { result: packed, hasRounded } = trackRounding(() => packDocument({ items }));
-    if (!hasRounded) return { headers: { 'content-type': 'application/msgpack' }, body: packed };
+    if (!hasRounded)
+      return { headers: { 'content-type': 'application/msgpack', accept: PACKED_OR_JSON }, body: packed };
   }
   // The node rejects NaN in MessagePack, but JSON would turn it into null.
   for (const { operation } of items) if (operation !== undefined) encodeValue({ json: operation });

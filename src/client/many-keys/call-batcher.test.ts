@@ -75,7 +75,7 @@ it('calls that a node could not serve are sent again together, and end with its 
 it('a wrong call has its own error, the others go on together and in order, and many wrong ones do not make many batches', async () => {
   const rejectWrong = (items: readonly SentItem[]): NodeResponse => {
     const at = items.findIndex(({ key }) => key.startsWith('bad'));
-    if (at >= 0) throw failed('bad-body', 400, { detail: `items.${at}.value: the value is over 10 bytes` });
+    if (at >= 0) throw failed('bad-body', 400, { field: `items.${at}.value` });
     return serve;
   };
   const one = gathering(rejectWrong);
@@ -98,7 +98,7 @@ it('a batch that is too large for something on the way is halved', async () => {
 
 it('a wrong parameter of reads is no error of writes', async () => {
   const { sizes, call, put } = gathering((_items, { r }) => {
-    if (r !== undefined) throw failed('bad-parameter', 400, { detail: 'r: expected 1..3' });
+    if (r !== undefined) throw failed('bad-parameter', 400, { field: 'r' });
     return serve;
   });
   const calls = [call('get', 'a', { r: 9 }), put('b'), call('get', 'c', { r: 9 }), put('d')];

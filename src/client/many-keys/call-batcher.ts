@@ -147,10 +147,10 @@ export class CallBatcher {
     invalidCount: number,
     error: unknown,
   ): Promise<void> {
-    const { status, outcome, detail } = error instanceof ClientError ? error.problem : NO_PROBLEM;
+    const { status, outcome, field = '' } = error instanceof ClientError ? error.problem : NO_PROBLEM;
     // The node rejects the whole batch for its first invalid item. That item is sent alone, to get its own error. More
     // may be invalid, so each rejection doubles the number sent alone. A batch that is too large is halved.
-    const invalid = status === 400 ? /^items\.(\d+)/.exec(detail)?.[1] : undefined;
+    const invalid = status === 400 ? /^items\.(\d+)/.exec(field)?.[1] : undefined;
     const [from, to] =
       invalid === undefined
         ? [calls.length >> 1, calls.length >> 1]
@@ -161,7 +161,7 @@ export class CallBatcher {
       return this.sendBatched(calls.slice(to), batch, invalidCount + 1);
     }
     // The parameters of reads do not affect writes, and the reverse. And reads can be retried after a lost response.
-    const wrong = status === 400 ? /^p?([rw]): /.exec(detail)?.[1] : undefined;
+    const wrong = status === 400 ? /^p?([rw])$/.exec(field)?.[1] : undefined;
     const isRetried = ({ call }: Waiting): boolean =>
       call.item.op === 'get' ? wrong === 'w' || outcome === 'unknown' : wrong === 'r';
     // A node that rejects a parameter has run no item, so no retry can be out of order.
@@ -178,7 +178,7 @@ interface Retry {
   readonly error: ClientError;
 }
 
-const NO_PROBLEM = { status: undefined, outcome: undefined, detail: '' };
+const NO_PROBLEM = { status: undefined, outcome: undefined, field: undefined };
 
 /** The outcome of a batch concerns only its writes. */
 function withoutOutcome(error: unknown): unknown {

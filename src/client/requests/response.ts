@@ -43,7 +43,7 @@ export function writeProblemOf(response: NodeResponse): ClientError {
 
 export function describedProblem(fields: Fields, response: NodeResponse): ClientError {
   const { status, headers } = response;
-  const { code, title, detail, outcome, retryable, epoch, required, acked, owners, linearizable } = fields;
+  const { code, title, detail, outcome, retryable, field, epoch, required, acked, owners, linearizable } = fields;
   if (typeof code !== 'string') return badResponse(response, `status ${status} without a problem document`);
   const retryAfterS = Number(headers.get('retry-after') ?? Number.NaN);
   const problem: ProblemFields = {
@@ -54,6 +54,7 @@ export function describedProblem(fields: Fields, response: NodeResponse): Client
     ...definedFields({
       outcome: outcomeOf(outcome),
       retryable: typeof retryable === 'boolean' ? retryable : undefined,
+      field: typeof field === 'string' ? field : undefined,
       epoch: typeof epoch === 'number' ? epoch : undefined,
       required: typeof required === 'number' ? required : undefined,
       acked: Array.isArray(acked) ? acked.map(String) : undefined,

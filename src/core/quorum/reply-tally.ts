@@ -4,14 +4,14 @@ import type { QuorumRequirement } from './quorum-spec.ts';
 export type QuorumOutcome = 'pending' | 'met' | 'failed';
 
 /** Each queried node is in one of the lists. */
-export interface TallyReport<N, Why> {
+export interface TallyReport<N, Reason> {
   readonly acked: readonly N[];
-  readonly failed: readonly { readonly node: N; readonly why: Why }[];
+  readonly failed: readonly { readonly node: N; readonly why: Reason }[];
   readonly pending: readonly N[];
 }
 
 /** An `unqueried` node counts as able to reply. An object says why the node has failed. */
-type ReplyState<Why = unknown> = 'unqueried' | 'queried' | 'acked' | { readonly why: Why };
+type ReplyState<Reason = unknown> = 'unqueried' | 'queried' | 'acked' | { readonly why: Reason };
 
 /**
  * Counts the replies to one read or write, and decides whether its quorum is met or has become impossible.
@@ -29,11 +29,11 @@ type ReplyState<Why = unknown> = 'unqueried' | 'queried' | 'acked' | { readonly 
  *
  * Law 3 constrains the caller: a fallback for an owner is named before that owner's failure is added.
  */
-export class ReplyTally<N, Why = unknown> {
+export class ReplyTally<N, Reason = unknown> {
   private readonly ownerCount: number;
   /** The owners, then the fallbacks. There are so few that a linear search is fastest. */
   private nodes: readonly N[];
-  private readonly states: ReplyState<Why>[];
+  private readonly states: ReplyState<Reason>[];
   /** The i-th fallback replaces the i-th of these owners. */
   private replaced: readonly N[] = NOBODY;
   /** How many of the counted owners have acked themselves. */
@@ -54,7 +54,7 @@ export class ReplyTally<N, Why = unknown> {
   ) {
     this.ownerCount = owners.length;
     this.nodes = owners;
-    this.states = new Array<ReplyState<Why>>(owners.length).fill(state);
+    this.states = new Array<ReplyState<Reason>>(owners.length).fill(state);
     this.outcome = this.evaluate();
   }
 
@@ -103,11 +103,11 @@ export class ReplyTally<N, Why = unknown> {
     return this.settle(node, 'acked');
   }
 
-  failed(node: N, why: Why): QuorumOutcome {
+  failed(node: N, why: Reason): QuorumOutcome {
     return this.settle(node, { why });
   }
 
-  report(): TallyReport<N, Why> {
+  report(): TallyReport<N, Reason> {
     const withState = (state: ReplyState): N[] => this.nodes.filter((_, index) => this.states[index] === state);
     const failed = this.nodes.flatMap((node, index) => {
       const state = this.states[index];
@@ -120,7 +120,7 @@ export class ReplyTally<N, Why = unknown> {
     return this.requirements.find((requirement) => !this.isMet(requirement));
   }
 
-  private settle(node: N, state: ReplyState<Why>): QuorumOutcome {
+  private settle(node: N, state: ReplyState<Reason>): QuorumOutcome {
     const index = this.indexOf(node);
     const before = this.states[index];
     if (before !== 'unqueried' && before !== 'queried') return this.outcome;

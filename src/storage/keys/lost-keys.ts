@@ -2,8 +2,8 @@ import { bufferOf } from '../../core/bytes.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
 import { type Fingerprint, fingerprintOf } from '../../core/key-fingerprint.ts';
 import { ASCENDING } from '../../core/key-order.ts';
-import { StoreError } from '../../platform/contracts/errors.ts';
 import type { LostKeys, ReadAhead } from '../../platform/contracts/ports.ts';
+import { DamagedData } from '../damaged-data.ts';
 import type { Side } from '../devices.ts';
 import type { Prefetcher } from '../prefetcher.ts';
 import {
@@ -103,7 +103,7 @@ export class LostKeyFinder implements LostKeys {
       this.detected++;
       this.listener?.onFault(partition);
     }
-    throw new StoreError('storage-failed', `Stored data is damaged: keys are out of order (partition ${partition}).`);
+    throw new DamagedData(`Stored data is damaged: keys are out of order (partition ${partition}).`);
   }
 
   *verify(partition: Partition, job: string): Generator<ReadAhead, void> {
@@ -251,9 +251,6 @@ export class LostKeyFinder implements LostKeys {
   }
 }
 
-function lostRecord(partition: Partition): StoreError {
-  return new StoreError(
-    'storage-failed',
-    `Stored data is damaged: the disk has lost a record (partition ${partition}).`,
-  );
+function lostRecord(partition: Partition): DamagedData {
+  return new DamagedData(`Stored data is damaged: the disk has lost a record (partition ${partition}).`);
 }

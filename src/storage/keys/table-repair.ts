@@ -9,8 +9,9 @@
 import { backoffMs } from '../../core/backoff.ts';
 import { DESCENDING } from '../../core/key-order.ts';
 import { PartitionMap } from '../../core/partition-map.ts';
-import { FatalError, messageOf, StoreError, tryStore } from '../../platform/contracts/errors.ts';
+import { FatalError, messageOf, tryStore } from '../../platform/contracts/errors.ts';
 import { sleep } from '../../platform/contracts/ports.ts';
+import { DamagedData } from '../damaged-data.ts';
 import type { StateEntry } from '../devices.ts';
 import type { Prefetcher } from '../prefetcher.ts';
 import { TABLE_KEY_BYTES_MAX } from '../state/lmdb-file.ts';
@@ -257,7 +258,7 @@ export class TableRepair {
     } catch (error) {
       if (error instanceof FatalError) throw error;
       const reason = `the state file could not be rebuilt: ${messageOf(error)}`;
-      throw new StoreError('storage-failed', `Stored data is damaged: ${reason}`);
+      throw new DamagedData(`Stored data is damaged: ${reason}`);
     }
     damage.onRebuilt();
     this.isWaiting = false;

@@ -1,7 +1,7 @@
 import { type FileHandle, mkdir, open as openFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { open, type RootDatabase } from 'lmdb';
-import { StoreError } from '../../platform/contracts/errors.ts';
+import { DamagedData } from '../damaged-data.ts';
 import type { CountedTable, Side, StateEntry, StateSpace, StateWrite } from '../devices.ts';
 import {
   type CopyOnWrite,
@@ -367,7 +367,7 @@ function explained(error: unknown): unknown {
   const name = error instanceof Error ? DAMAGE.exec(error.message)?.[0] : undefined;
   if (name === undefined) return error;
   const detail = `Stored data is damaged: a page of the state file cannot be changed (${name}).`;
-  return new StoreError('storage-failed', detail, { outcome: 'unknown' });
+  return new DamagedData(detail, { outcome: 'unknown' });
 }
 
 /** Unwraps lmdb-js's error. Its `commitError` is a promise that counts as unhandled unless it is awaited. */

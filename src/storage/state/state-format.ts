@@ -25,8 +25,9 @@ import { decodedObjectKey, type ObjectKey, type Partition, partition as partitio
 import { type Fingerprint, fingerprintAt } from '../../core/key-fingerprint.ts';
 import { ASCENDING, type KeyOrder } from '../../core/key-order.ts';
 import { memoized } from '../../core/memoized.ts';
-import { FatalError, StoreError } from '../../platform/contracts/errors.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
 import type { Sequence } from '../../platform/contracts/ports.ts';
+import { DamagedData } from '../damaged-data.ts';
 import {
   BOTH_SIDES,
   type Checksum32,
@@ -418,10 +419,10 @@ function checksumOf(key: Uint8Array, value: Uint8Array, checksum32: Checksum32):
 export const CHECKSUM_BYTES = 4;
 const scratch = new ByteWriter();
 
-export function damaged(where: string): StoreError {
-  return new StoreError('storage-failed', `Stored data is damaged: the checksum does not match (${where}).`);
+export function damaged(where: string): DamagedData {
+  return new DamagedData(`Stored data is damaged: the checksum does not match (${where}).`);
 }
 
-function unreadable(where: string, cause: unknown): StoreError {
-  return new StoreError('storage-failed', `Stored data cannot be read (${where}).`, {}, { cause });
+function unreadable(where: string, cause: unknown): DamagedData {
+  return new DamagedData(`Stored data cannot be read (${where}).`, {}, { cause });
 }

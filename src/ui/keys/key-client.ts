@@ -95,13 +95,16 @@ export async function operate(bucket: string, item: object, expected: readonly n
   throw new Problem(status, error?.code ?? '', error?.detail ?? `status ${status}`, { ...result, ...error });
 }
 
-const LABELS: Readonly<Record<string, string>> = { ttl: 'Expires after', contentType: 'Content type' };
+const LABELS: Readonly<Record<string, string>> = {
+  'items.0.ttl': 'Expires after',
+  'items.0.contentType': 'Content type',
+};
 
 /** The node names a field of the batch, such as `items.0.ttl`. The user knows its label, if it has one. */
-function labelled({ message }: Problem): string {
-  return message.replace(/^items\.0(?:\.(\w+).*?)?: /s, (_, field = '') =>
-    field in LABELS ? `${LABELS[field]}: ` : '',
-  );
+function labelled({ message, document: { field } }: Problem): string {
+  if (typeof field !== 'string' || !field.startsWith('items.0')) return message;
+  const label = LABELS[field];
+  return message.replace(`${field}: `, label === undefined ? '' : `${label}: `);
 }
 
 function seenIn({ status, siblings, context, etag, ...version }: Result): Seen {

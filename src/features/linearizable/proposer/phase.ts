@@ -3,7 +3,7 @@ import type { NodeId } from '../../../core/ids.ts';
 import type { ErrorDetails } from '../../../platform/contracts/errors.ts';
 import type { QuorumReport } from '../../../replication/coordinator/api.ts';
 import type { Effect, Failed, Replied } from '../../../replication/coordinator/driver/machine.ts';
-import { type Why, whyFailed } from '../../../replication/coordinator/node-failures.ts';
+import { type FailureReason, whyFailed } from '../../../replication/coordinator/node-failures.ts';
 import { describeFullDisks } from '../../../replication/coordinator/routing/request-plan.ts';
 import type { KeyAddress } from '../../../replication/replica/messages/key-address.ts';
 import type { ReplyAfterFlush } from '../acceptor/acceptors.ts';
@@ -90,7 +90,7 @@ export class Phase {
     else this.timings = [...this.timings, { node: event.from, ms: event.ms }];
   }
 
-  recordFailure(node: NodeId, why: Why): void {
+  recordFailure(node: NodeId, why: FailureReason): void {
     this.failures = [...this.failures, { node, ...why }];
   }
 

@@ -14,7 +14,7 @@ import { fitInOneVersion, type RoundReplies, type VersionReplies } from '../acce
 import { type Ballot, isNack, NO_BALLOT, nextBallot } from '../paxos/ballot.ts';
 import { hasExpired } from '../paxos/linearizable-write.ts';
 import { type LocalKnowledge, Proposer, type RequestResult, type Step } from '../paxos/proposer.ts';
-import { MAYBE_CHANGED, missingHistory, UNCHANGED, withOutcome } from '../requests/unknown-outcome.ts';
+import { MAYBE_CHANGED, missingHistory, withOutcome } from '../requests/unknown-outcome.ts';
 import type { FastReadMachine } from './fast-read-machine.ts';
 import { acceptsOneOwner, type LinearizableTask, type ProposerReply } from './key-queues.ts';
 import { type AcceptorMessage, type AcceptorReply, Phase, type Prepare, type Voters } from './phase.ts';
@@ -369,7 +369,7 @@ export class RoundMachine {
 
   private noQuorumError(index: number, reason: string): StoreError {
     const outcome = this.outcomeOfFailure(index);
-    const detail = `the owners have not agreed ${reason}; ${outcome === 'unknown' ? MAYBE_CHANGED : UNCHANGED}`;
+    const detail = `the owners have not agreed ${reason}; ${outcome === 'unknown' ? MAYBE_CHANGED : 'nothing was changed'}`;
     const code = outcome === 'unknown' ? 'quorum-not-met' : 'quorum-impossible';
     const details = this.phase?.details ?? { retryable: true };
     return new StoreError(code, detail, this.tasks[index]?.write === undefined ? details : { ...details, outcome });

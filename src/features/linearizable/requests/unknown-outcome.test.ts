@@ -7,7 +7,7 @@ test('an error about a missed quorum stops claiming that nothing was changed', (
   const error = new StoreError('quorum-impossible', message, { required: 2, outcome: 'not_applied' });
   expect(withUnknownOutcome(error)).toMatchObject({
     code: 'quorum-not-met',
-    message: 'the owners have not agreed in time; the write may have been applied',
+    message: 'the owners have not agreed on the last attempt; the write may have been applied',
     details: { required: 2, outcome: 'unknown' },
   });
 });

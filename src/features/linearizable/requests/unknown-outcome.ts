@@ -1,7 +1,6 @@
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import { isRejection, notApplied, Rejection } from '../../../platform/rpc/transport/rejection.ts';
 
-export const UNCHANGED = 'nothing was changed';
 export const MAYBE_CHANGED = 'the write may have been applied';
 
 /** A proposer cannot tell whether a client's retry was applied before. Another owner may have seen more writes. */
@@ -22,7 +21,6 @@ export function withUnknownOutcome(error: StoreError): StoreError {
   // Only the wording depends on this: a round that has missed its quorum says that nothing was changed, which is true
   // of its own attempt, but not of the others. No other error has both of these details.
   const saysUnchanged = details.outcome === 'not_applied' && details.required !== undefined;
-  const detail =
-    saysUnchanged && message.endsWith(UNCHANGED) ? message.slice(0, -UNCHANGED.length) + MAYBE_CHANGED : message;
+  const detail = saysUnchanged ? `the owners have not agreed on the last attempt; ${MAYBE_CHANGED}` : message;
   return new StoreError(impliesNotApplied ? 'quorum-not-met' : code, detail, unknown, { cause: error });
 }

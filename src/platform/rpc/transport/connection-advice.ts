@@ -2,12 +2,11 @@
 import { isIP } from 'node:net';
 import type { NodeId } from '../../../core/ids.ts';
 import type { Diagnosis, PeerAddress } from '../../contracts/ports.ts';
-import { NO_SECRET_THERE } from './peer-encryption.ts';
 
 /** Why a connection has ended. */
 export interface Loss {
   readonly reason: string;
-  /** That of the socket's error; `cluster-found`; or `rejected`, if a process has responded to the handshake. */
+  /** That of the socket's error; `cluster-found`; `rejected` or `hung-up`, if a process has ended the handshake. */
   readonly code?: string | undefined;
 }
 
@@ -18,7 +17,7 @@ export interface FailedDial extends Loss {
 /** `hasDialed`: the peer has a connection to this node, or has just been refused one. */
 export function diagnoseDial(peer: NodeId, { address, reason, code }: FailedDial, hasDialed: boolean): Diagnosis {
   // A proxy in front of a stopped node closes the connection, just like a node without a secret.
-  if (code === 'rejected' && (hasDialed || reason !== NO_SECRET_THERE)) return diagnoseRejection(address, reason);
+  if (code === 'rejected' || (code === 'hung-up' && hasDialed)) return diagnoseRejection(address, reason);
   const at = textOf(address);
   const check = 'check its `host`, `bind` and `rpc`, and the firewalls';
   // The connection of a machine that has lost power stays open for a while, but such a machine refuses nothing.
@@ -29,8 +28,7 @@ export function diagnoseDial(peer: NodeId, { address, reason, code }: FailedDial
 }
 
 export function diagnoseRejection(address: PeerAddress, reason: string): Diagnosis {
-  const secret = reason.includes('secret') ? 'both nodes have the same secret, and that ' : '';
-  const check = `Check that ${secret}this is the \`rpc\` port of the right node`;
+  const check = 'Check that this is the `rpc` port of the right node, and that both have the same secret or none';
   return {
     isMisconfigured: true,
     advice: `A process responds at ${textOf(address)}, but not as a peer (${reason}). ${check}`,

@@ -123,9 +123,9 @@ export class Outbound {
     this.isReached = false;
     const socket = connectToPeer(this.localPath === undefined ? address : { path: this.localPath }, this.dialKey, {
       ready: () => socket.write(encodeFrame(encodeHello(this.context.self, this.peer, purpose))),
-      rejected: (reason) => {
+      rejected: (reason, code) => {
         this.isKeyRejected = true;
-        this.abandon(reason, 'rejected');
+        this.abandon(reason, code);
       },
     });
     const reader = new FrameReader(HANDSHAKE_BYTES_MAX, (frame) => this.onFrame(socket, frame));
@@ -261,7 +261,7 @@ export class Outbound {
     const { losses } = this;
     const reason = [...new Set(losses.map((loss) => loss.reason))].join('; ');
     this.losses = [];
-    const telling = losses.find(({ code }) => code === 'rejected') ?? losses[0];
+    const telling = losses.find(({ code }) => code === 'rejected' || code === 'hung-up') ?? losses[0];
     if (!wasUp) this.failure = telling?.address && { ...telling, address: telling.address };
     if (!this.isClosed) this.timer = clock.after(this.backOffMs(), () => this.dial());
     if (!wasUp && (this.isClosed || reason === this.reported)) return;

@@ -21,16 +21,19 @@ export function dialKeysOf({ keys, isSecured }: Encryption): readonly DialKey[] 
   return isSecured ? keys : [...keys, undefined];
 }
 
-export const NO_SECRET_THERE = 'the remote node has no secret, or has just stopped';
+const NO_SECRET_THERE = 'the remote node has no secret, or has just stopped';
 export const OTHER_SECRET_THERE = 'the remote node has another secret';
 export const NO_SECRET_HERE = 'the connecting node has a secret, and this one has none';
 export const OTHER_SECRET_HERE = 'the connecting node does not have the secret of this one';
+
+/** `hung-up`: the other side has closed the connection instead of responding to the handshake. */
+type RejectionCode = 'rejected' | 'hung-up';
 
 export interface DialEvents {
   /** Both sides have proved the key, if there is one. */
   ready(): void;
   /** The node is reachable, but rejects this kind of connection. */
-  rejected(reason: string): void;
+  rejected(reason: string, code: RejectionCode): void;
 }
 
 /** `address`: also the `path` of a socket on this machine. */
@@ -52,7 +55,7 @@ export function connectToPeer(
   });
   let isHandshaking = false;
   const onEnd = (error?: NodeJS.ErrnoException): void => {
-    if (isHandshaking) rejected(whyRejected(socket, error));
+    if (isHandshaking) rejected(...rejectionOf(socket, error));
   };
   socket.once('connect', () => {
     isHandshaking = true;
@@ -70,10 +73,13 @@ export function connectToPeer(
  * A node with another secret sends an alert, and one without a secret closes the connection. No node presents a
  * certificate to its peers, or responds with bytes that are not TLS, but its port for clients does.
  */
-function whyRejected({ authorizationError }: TLSSocket, error: NodeJS.ErrnoException | undefined): string {
-  if (error?.code?.includes('ALERT') === true) return OTHER_SECRET_THERE;
+function rejectionOf(
+  { authorizationError }: TLSSocket,
+  error: NodeJS.ErrnoException | undefined,
+): [reason: string, code: RejectionCode] {
+  if (error?.code?.includes('ALERT') === true) return [OTHER_SECRET_THERE, 'rejected'];
   const isOtherProtocol = Boolean(authorizationError) || (error !== undefined && isTlsError(error));
-  return isOtherProtocol ? NOT_A_HANDSHAKE : NO_SECRET_THERE;
+  return isOtherProtocol ? [NOT_A_HANDSHAKE, 'rejected'] : [NO_SECRET_THERE, 'hung-up'];
 }
 
 /**

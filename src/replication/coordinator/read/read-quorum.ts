@@ -2,7 +2,7 @@ import type { Member } from '../../../core/cluster/cluster-state.ts';
 import { requiredBy } from '../../../core/quorum/quorum-spec.ts';
 import { type QuorumOutcome, ReplyTally } from '../../../core/quorum/reply-tally.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
-import { NO_HINT, type Why, whySkipped } from '../node-failures.ts';
+import { type FailureReason, NO_HINT, whySkipped } from '../node-failures.ts';
 import { type Contact, describeShortfall, isOwner, type MemberTally, quorumDetails } from '../routing/request-plan.ts';
 import type { PlannedRead, ReplicaQuery } from './read-messages.ts';
 
@@ -43,7 +43,7 @@ export class ReadQuorum {
   }
 
   /** A node that has failed gets a fallback, if one is left. */
-  failed(contact: Contact, why: Why): QuorumOutcome {
+  failed(contact: Contact, why: FailureReason): QuorumOutcome {
     const fallback = this.read.plan.replacement(this.read.partition, contact, this.tally, 'unqueried');
     if (fallback !== undefined) this.contacts = [...this.contacts, fallback];
     return this.tally.failed(contact.node, why);

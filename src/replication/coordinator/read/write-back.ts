@@ -5,7 +5,7 @@ import { invariant } from '../../../core/invariant.ts';
 import { type QuorumRequirement, requiredBy } from '../../../core/quorum/quorum-spec.ts';
 import { type QuorumOutcome, ReplyTally } from '../../../core/quorum/reply-tally.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
-import { type Why, whySkipped } from '../node-failures.ts';
+import { type FailureReason, whySkipped } from '../node-failures.ts';
 import {
   type Contact,
   describeFullDisks,
@@ -71,7 +71,7 @@ export class WriteBack {
   }
 
   /** `failure` is undefined if the owner has the result durably. */
-  count(id: NodeId, failure: Why | undefined): QuorumOutcome {
+  count(id: NodeId, failure: FailureReason | undefined): QuorumOutcome {
     const owner = this.candidates.find((candidate) => candidate.id === id);
     invariant(owner !== undefined, 'only owners are sent the result');
     return failure === undefined ? this.tally.acked(owner) : this.tally.failed(owner, failure);

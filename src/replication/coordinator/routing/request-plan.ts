@@ -18,11 +18,11 @@ import type { FailureDetector, PeerState } from '../../membership/failure-detect
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { ServingState } from '../../membership/serving-state.ts';
 import type { ForwardedWrite } from '../../replica/writes/client-write.ts';
-import type { Why } from '../node-failures.ts';
+import type { FailureReason } from '../node-failures.ts';
 import type { NodeDistances } from './node-distances.ts';
 
 /** Counts the replies of members, and keeps what clients are told of those that have failed. */
-export type MemberTally = ReplyTally<Member, Why>;
+export type MemberTally = ReplyTally<Member, FailureReason>;
 
 type PlannedWrite = Pick<ForwardedWrite, 'change'>;
 

@@ -10,7 +10,7 @@ import type { LocalWrite } from '../../replica/replicas.ts';
 import type { ReplicateRequest } from '../../replica/writes/replicated-write.ts';
 import type { QuorumReport } from '../api.ts';
 import { type Machine, NO_EFFECTS } from '../driver/machine.ts';
-import { type Why, whyFailed } from '../node-failures.ts';
+import { type FailureReason, whyFailed } from '../node-failures.ts';
 import {
   type Contact,
   describeShortfall,
@@ -137,7 +137,7 @@ export class ReplicationMachine implements Machine<WriteMessage, WriteReply, App
     return [{ kind: 'send', to: this.local.node.id, message }];
   }
 
-  private onFailure(contact: Contact, why: Why): WriteEffects {
+  private onFailure(contact: Contact, why: FailureReason): WriteEffects {
     if (this.state === 'responded') return NO_EFFECTS;
     const fallback = this.plan.replacement(this.task.write.partition, contact, this.tally);
     if (this.tally.failed(contact.node, why) === 'failed') return this.fail('before too many nodes were lost');

@@ -5,7 +5,7 @@ import { invariant } from '../../../core/invariant.ts';
 import { type Quorum, type QuorumLevel, type QuorumRequirement, requiredBy } from '../../../core/quorum/quorum-spec.ts';
 import type { ErrorDetails } from '../../../platform/contracts/errors.ts';
 import { type Effect, NO_EFFECTS } from '../driver/machine.ts';
-import { type Why, whySkipped } from '../node-failures.ts';
+import { type FailureReason, whySkipped } from '../node-failures.ts';
 import { type Contact, isOwner, type RequestPlan } from '../routing/request-plan.ts';
 import { asSeenBy, purposeOf } from './read-before-write.ts';
 import type { SummaryMessage, WriteMessage, WriteTask } from './write-messages.ts';
@@ -28,7 +28,7 @@ type SummaryOutcome = 'pending' | 'majority' | 'minority' | 'failed';
 interface Queried {
   readonly contact: Contact;
   state: 'pending' | 'complete' | 'partial' | 'failed';
-  why: Why | undefined;
+  why: FailureReason | undefined;
 }
 
 /** Chooses the nodes whose summaries a write reads, and decides when it has enough. */
@@ -132,7 +132,7 @@ export class SummaryRead {
     else this.settle(node, 'partial');
   }
 
-  failed(node: NodeId, why: Why, plan: RequestPlan): void {
+  failed(node: NodeId, why: FailureReason, plan: RequestPlan): void {
     this.plan = plan;
     this.settle(node, 'failed', why);
   }
@@ -251,7 +251,7 @@ export class SummaryRead {
     return count;
   }
 
-  private settle(node: NodeId, state: Queried['state'], why?: Why): void {
+  private settle(node: NodeId, state: Queried['state'], why?: FailureReason): void {
     const queried = this.find(node);
     if (queried === undefined) return;
     queried.state = state;
