@@ -7,6 +7,7 @@ const GZIP_MAGIC = Buffer.of(0x1f, 0x8b);
 /** Bounds the memory that a highly compressed file takes. */
 const CHUNK_BYTES = 1024 * 1024;
 const TAR_HEADER_BYTES = 512;
+const TAR_NAME_BYTES = 100;
 /** Media types. Others are not refused, since a table that begins with `BMI` has the signature of a bitmap. */
 const PACKED = /zip|tar$|archive|compress|xz|zstd|lz4|document|excel/;
 
@@ -34,8 +35,12 @@ export async function* decompressed(file: Chunks): Chunks {
 async function rejectArchive(beginning: Buffer): Promise<void> {
   // An ES module, which Node.js before 20.19 cannot require: see `requirePackages` in the build.
   const { fileTypeFromBuffer } = await import('file-type');
-  const type = await fileTypeFromBuffer(beginning.subarray(0, TAR_HEADER_BYTES));
-  if (type === undefined || !PACKED.test(type.mime)) return;
+  const header = beginning.subarray(0, TAR_HEADER_BYTES);
+  // A tar archive begins with the name of a file, which can look like the signature of another type.
+  const unnamed = Buffer.concat([Buffer.alloc(TAR_NAME_BYTES, 'x'), header.subarray(TAR_NAME_BYTES)]);
+  const types = await Promise.all([header, unnamed].map((bytes) => fileTypeFromBuffer(bytes)));
+  const type = types.find((one) => one !== undefined && PACKED.test(one.mime));
+  if (type === undefined) return;
   const advice = 'extract the data as CSV or JSON, and load that';
   throw new FatalError(`expected a dump, a table or JSON, but found a .${type.ext} file: ${advice}`, EXIT.usage);
 }

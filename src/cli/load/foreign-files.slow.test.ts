@@ -45,12 +45,15 @@ describe('gzip', () => {
 });
 
 describe('an archive', () => {
-  const tar = (format: string) => execFileSync('tar', ['-cf', '-', `--format=${format}`, 'package.json']);
+  const tar = (format: string, name = 'rows.csv') =>
+    execFileSync('tar', ['-cf', '-', `--format=${format}`, `--transform=s/.*/${name}/`, 'package.json']);
   const beginningWith = (hex: string) => Buffer.concat([Buffer.from(hex, 'hex'), Buffer.from(',id\nx,a\n')]);
 
   it.each([
     ['tar', tar('ustar')],
     ['tar', tar('v7')],
+    ['tar', tar('gnu', 'BMW.csv')],
+    ['tar', tar('ustar', 'GIFTS.csv')],
     ['tar', gzipSync(tar('pax'))],
     ['zip', beginningWith('504b0304')],
     ['7z', beginningWith('377abcaf271c')],
@@ -78,6 +81,7 @@ describe('a comment', () => {
     '# exported today\n{"id":1}\n',
     '\r\n// name, id\r\n// more\r\n\r\n{"id":1}',
     '// name, id\n{"name":"Ann","id":1}\n',
+    '// name, id\n{"css":"a{};","id":1}\n',
     '/* two\nlines */\n[\n{"id":1}]',
     `# long\n{"id":"${'x'.repeat(9000)}"}\n`,
   ])('above JSON is refused (%#)', async (file) => {
@@ -85,9 +89,12 @@ describe('a comment', () => {
     for (const key of ['id', undefined]) expect(await load(file, key)).toEqual({ code: 2, stderr, stored: {} });
   });
 
-  it.each(['#,id\n[1],a\n', '#json\tid\n{"n":1}\ta\n'])('is not seen in the table %j', async (file) => {
-    expect(await load(file, 'id')).toEqual({ code: 0, stderr: '', stored: { a: expect.any(String) } });
-  });
+  it.each(['#,id\n[1],a\n', '#json,id\n{"n":1},a\n', '#json\tid\n{"n":1}\ta\n'])(
+    'is not seen in the table %j',
+    async (file) => {
+      expect(await load(file, 'id')).toEqual({ code: 0, stderr: '', stored: { a: expect.any(String) } });
+    },
+  );
 });
 
 describe('the export of another store', () => {

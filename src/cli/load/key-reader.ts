@@ -13,9 +13,9 @@ import { TableRows } from './table-rows.ts';
 
 /** More than any server accepts. */
 const LINE_BYTES_MAX = 256 * 1024 * 1024;
-/** Read as a table, JSON would be split at its commas. A header may begin with `#` too, and a cell may hold JSON. */
-const COMMENTED_JSON =
-  /^(?:\s*(?:(?:#|\/\/|--).*[\r\n]|\/\*(?:(?!\*\/)[\s\S])*\*\/))+\s*(?:\[? *\{ *"[^"]*" *:(?!.*\}[;\t])|[[{][{ ]*(?:[\r\n]|$))/;
+/** The first line below comments, if it begins like JSON. Read as a table, JSON would be split at its commas. */
+const BELOW_COMMENTS =
+  /^(?:\s*(?:(?:#|\/\/|--).*[\r\n]|\/\*(?:(?!\*\/)[\s\S])*\*\/))+\s*(\[? *\{ *"[^"]*" *:.*|[[{][{ ]*(?=[\r\n]|$))/;
 const CONVERT =
   "Convert an export of etcd, Consul or DynamoDB first: see the package's docs/import.md#from-another-store";
 
@@ -33,7 +33,8 @@ export class KeyReader {
 
   /** The reader throws a {@link FatalError} (2) if it cannot determine where the keys are. */
   begin(beginning: string): TextReader {
-    if (COMMENTED_JSON.test(beginning))
+    const [, line] = BELOW_COMMENTS.exec(beginning) ?? [];
+    if (line !== undefined && !hasSecondCell(line))
       throw new FatalError('expected JSON, but found a comment: delete everything above the first bracket', EXIT.usage);
     return /^\s*(?:[[{]|$)/.test(beginning) ? this.json(beginning) : this.table();
   }
@@ -92,4 +93,15 @@ export class KeyReader {
       this.failed(name, new Error(message, { cause: error }));
     }
   }
+}
+
+/** A header may begin with `#` too, and a cell may hold JSON. Then a separator follows all strings and brackets. */
+function hasSecondCell(line: string): boolean {
+  let depth = 0;
+  for (const character of line.replace(/"(?:[^"\\]|\\.)*"?/g, '')) {
+    if ('[{'.includes(character)) depth++;
+    else if (']}'.includes(character)) depth--;
+    else if (depth === 0 && ',;\t'.includes(character)) return true;
+  }
+  return false;
 }

@@ -46,6 +46,17 @@ it.each([
   expect(readTime(text)).toBe(NOON);
 });
 
+it('reads each day of a year as JavaScript and HTTP write it', () => {
+  for (let day = 1; day <= 366; day++) {
+    const time = new Date(Date.UTC(2032, 0, day, day % 24, day % 60));
+    const month = time.toLocaleString('en-US', { month: 'long', timeZone: 'UTC' });
+    const clock = `${time.toJSON().slice(11, 16)} UTC`;
+    const spelled = [`${time.getUTCDate()} ${month}, 2032`, `${month.slice(0, 3)}. ${time.getUTCDate()}, 2032`];
+    for (const text of [time.toUTCString(), time.toString(), ...spelled.map((date) => `${date} ${clock}`)])
+      expect(readTime(text), text).toBe(time.getTime());
+  }
+});
+
 it.each([undefined, 'Asia/Manila'])('a day in ISO 8601 begins in UTC, with TZ=%s', (zone) => {
   vi.stubEnv('TZ', zone);
   expect(readTime('2032-02-29')).toBe(Date.UTC(2032, 1, 29));

@@ -23,7 +23,7 @@ const TIMES = parsersOf(
 
 const TIME = String.raw`(?:0?\d|1[0-2]):[\d:]+ [AP]M|\d\d?:[\d:.,]+|(?<=T)[\d.,]+`;
 /** Day, time and zone. Unix and Git put the year after or before the zone. */
-const PARTS = new RegExp(String.raw`^(.+?)(?:(?:T|,? |,|(?<=\d{4}):)(${TIME})( \d{4})? ?(.*?)( \d{4})?)?$`, 'i');
+const PARTS = new RegExp(String.raw`^(.+?)(?:(?:(?<=\d)T|,? |,|(?<=\d{4}):)(${TIME})( \d{4})? ?(.*?)( \d{4})?)?$`, 'i');
 const UTC = /^(?:Z(?:\[.*\])?|UTC?|GMT)$/i;
 /** Any name of a zone may follow, but no `PM`. */
 const OFFSET = /^(?:UTC|GMT)? ?([+-])([01]?\d|2[0-3])(?::?([0-5]\d))?(?!.*\b[ap]\.? ?m\b)(?:(?: ?[[(]| [a-z+-]).*)?$/i;
