@@ -96,7 +96,7 @@ async function costOfEach({ urls, pids, folder, n }: LocalCluster, valueBytes: n
     valueBytes,
     wireBytes: (sentBytes(after) - sentBytes(before)) / count,
     diskBytesPerReplica: writtenBytes / count / n,
-    flushes: (metric(after, 'store_flushes') - metric(before, 'store_flushes')) / count,
+    flushes: (metric(after, 'store_flushes_total') - metric(before, 'store_flushes_total')) / count,
     nodeCpuUs: used.cpuUs / count,
     clientCpuUs: found.sample().clientCpuUs,
   };

@@ -10,7 +10,7 @@ export interface ContextFacts {
 
 export const NO_FACTS: ContextFacts = { receipts: [], sums: NO_STATES };
 
-/** Begins the facts. */
+/** Begins the facts. Earlier forms began with any other byte, and must not be taken for this one. */
 const FORM = 0;
 /** The encoding of the receipts, which follow the sums. */
 const NO_RECEIPTS = 0;

@@ -1,6 +1,6 @@
 /**
  * The chain of migrations for the records that describe a data folder as a whole. Each record passes through it when
- * the folder is opened, so the rest of the code sees only its latest form.
+ * a node opens the folder, so the rest of the node sees only its latest form.
  *
  * 1. A step adds only what is missing, so no record needs to say which steps it has had.
  * 2. A step does not write: the disk may be full or damaged at a start. The identity is stored when the node claims the

@@ -2,7 +2,6 @@
  * Nodes of different releases, on real sockets: this one, the ones before and after it, and those that are too old for
  * it.
  */
-import type { Socket } from 'node:net';
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import { memoryLogger, until } from '../../../../test/support/rpc-ports.ts';
@@ -31,9 +30,7 @@ const BEFORE: OwnVersions = { least: 23, latest: 24, release: '0.12.0' };
 const TOO_OLD: OwnVersions = { least: 22, latest: 23, release: '0.11.0' };
 
 const started: TcpTransport[] = [];
-const sockets: Socket[] = [];
 afterEach(async () => {
-  for (const socket of sockets.splice(0)) socket.destroy();
   await Promise.all(started.splice(0).map((transport) => transport.stop()));
 });
 
