@@ -1,5 +1,5 @@
 import { formatTable } from '../report/table.ts';
-import { count, digits, duration, NOT_MEASURED } from '../report/units.ts';
+import { count, digits, NOT_MEASURED } from '../report/units.ts';
 import type { BucketKind } from './churned-bucket.ts';
 import { type Growth, growthOf } from './growth.ts';
 import type { Reading } from './readings.ts';
@@ -34,7 +34,7 @@ export function readingLines(kinds: readonly BucketKind[], reading: Reading, pas
   const figures = figuresOf(kinds);
   const head = ['after       ', 'operations/s', ...figures.map(({ name }) => name), 'errors'];
   const cells = figures.map(({ of }) => cell(of(reading)));
-  const row = [duration(passedS), count(reading.operationsPerS), ...cells, count(reading.errors)];
+  const row = [`${digits(passedS / 60)} min`, count(reading.operationsPerS), ...cells, count(reading.errors)];
   return formatTable({ rows: [head, row] })
     .trimEnd()
     .split('\n');

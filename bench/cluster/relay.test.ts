@@ -11,8 +11,8 @@ it('passes everything on in order, in both directions, and ends both connections
   if (address === null || typeof address === 'string') throw new Error('no port');
   const delaysMs = [9, 0, 4];
   let asked = 0;
-  const relay = new Relay();
-  await relay.listen(address.port, () => () => delaysMs[asked++ % 3] ?? 0);
+  const relay = new Relay(() => delaysMs[asked++ % 3] ?? 0);
+  await relay.listen(address.port);
   const client = connect({ host: RELAY_HOST, port: address.port, noDelay: true });
   const sent = Array.from({ length: 50 }, (_, i) => `${i} `.repeat(i)).join('\n');
   let heard = '';

@@ -1,15 +1,7 @@
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 
-/** `there`: from the side that has connected. */
-export type Direction = 'there' | 'back';
-
-/**
- * The delay of one piece of a connection, in milliseconds. Its end is an empty piece. Infinity holds it until
- * {@link Relay.release}, as TCP retransmits what a network has lost.
- */
-export type Delay = (direction: Direction, piece: Buffer) => number;
-
+/** Stands for the end of a connection. */
 const END = Buffer.alloc(0);
 
 /**
@@ -24,13 +16,15 @@ export class Relay {
   private readonly pipes = new Set<Pipe>();
   private readonly servers: Server[] = [];
 
-  /** Forwards this port of {@link RELAY_HOST} to the same port of 127.0.0.1. Calls `newDelay` for each connection. */
-  async listen(port: number, newDelay: () => Delay): Promise<void> {
+  /** `delayMs` is called for each piece of a connection. */
+  constructor(private readonly delayMs: () => number) {}
+
+  /** Forwards this port of {@link RELAY_HOST} to the same port of 127.0.0.1. */
+  async listen(port: number): Promise<void> {
     const server = createServer({ noDelay: true }, (socket) => {
       const target = connect({ host: '127.0.0.1', port, noDelay: true });
-      const delay = newDelay();
-      this.passOn(socket, target, (piece) => delay('there', piece));
-      this.passOn(target, socket, (piece) => delay('back', piece));
+      this.passOn(socket, target);
+      this.passOn(target, socket);
     });
     this.servers.push(server);
     await once(server.listen(port, RELAY_HOST), 'listening').catch((cause: Error) => {
@@ -38,26 +32,21 @@ export class Relay {
     });
   }
 
-  /** Delivers all waiting pieces now. */
-  release(): void {
-    for (const pipe of this.pipes) pipe.deliverUpTo(Number.POSITIVE_INFINITY);
-  }
-
   close(): void {
     for (const server of this.servers) server.close();
     for (const socket of this.sockets) socket.destroy();
-    this.release();
+    for (const pipe of this.pipes) pipe.deliverUpTo(Number.POSITIVE_INFINITY);
   }
 
-  private passOn(source: Socket, sink: Socket, delayMs: (piece: Buffer) => number): void {
+  private passOn(source: Socket, sink: Socket): void {
     const pipe = new Pipe(sink, () => this.pipes.delete(pipe));
     this.pipes.add(pipe);
     this.sockets.add(source);
-    source.on('data', (piece: Buffer) => pipe.add(piece, delayMs(piece)));
+    source.on('data', (piece: Buffer) => pipe.add(piece, this.delayMs()));
     source.on('error', () => source.destroy());
     source.on('close', () => {
       this.sockets.delete(source);
-      pipe.add(END, sink.destroyed ? 0 : delayMs(END));
+      pipe.add(END, sink.destroyed ? 0 : this.delayMs());
     });
   }
 }
@@ -83,8 +72,8 @@ class Pipe {
       this.waiting.shift();
       this.deliver(next.piece);
     }
-    const dueMs = this.waiting[0]?.dueMs ?? Number.POSITIVE_INFINITY;
-    if (Number.isFinite(dueMs)) this.timer = setTimeout(() => this.deliverUpTo(performance.now()), dueMs - atMs);
+    const dueMs = this.waiting[0]?.dueMs;
+    if (dueMs !== undefined) this.timer = setTimeout(() => this.deliverUpTo(performance.now()), dueMs - atMs);
   }
 
   private deliver(piece: Buffer): void {

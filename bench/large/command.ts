@@ -3,6 +3,7 @@ import { statfsSync, writeFileSync } from 'node:fs';
 import { tmpdir, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { type Command, InvalidArgumentError } from 'commander';
+import { readableSize } from '../../src/core/text/readable-size.ts';
 import { parseBytes, SIZE_FORMS } from '../../src/platform/config/units.ts';
 import { Workspace } from '../../src/testing/workspace.ts';
 import { addLoadOptions } from '../command/options.ts';
@@ -12,7 +13,7 @@ import { machineText } from '../report/method.ts';
 import { newOrigin } from '../report/origin.ts';
 import { announce, liveLine } from '../report/progress.ts';
 import { expectWritable, jsonReport } from '../report/report-file.ts';
-import { count, decimalBytes, times } from '../report/units.ts';
+import { count, times } from '../report/units.ts';
 import { evict } from './page-cache.ts';
 import { configureNode, withServer } from './server.ts';
 import { type Loaded, measureLoad, measureRestarted, type Plan, type Restarted } from './stages.ts';
@@ -91,8 +92,8 @@ function planOf({ size = TIMES_MEMORY * totalmem(), value, connections, seconds 
   const { bavail, bsize } = statfsSync(data);
   const [free, needed] = [bavail * bsize, DISK.factor * keys * (value + DISK.bytesPerKey) + DISK.reserveBytes];
   if (free >= needed) return { keys, value, connections, seconds };
-  const problem = `${decimalBytes(size)} of values need ${decimalBytes(needed)} of disk space`;
-  throw new Error(`${problem}, but ${data} has ${decimalBytes(free)} free: lower --size, or give another --data`);
+  const problem = `${readableSize(size)} of values need ${readableSize(needed)} of disk space`;
+  throw new Error(`${problem}, but ${data} has ${readableSize(free)} free: lower --size, or give another --data`);
 }
 
 /** Fails before the load, rather than after it. */

@@ -1,20 +1,13 @@
+import { readableDuration } from '../../src/core/text/readable-duration.ts';
+import { readableSize } from '../../src/core/text/readable-size.ts';
 import type { Sample } from '../report/bench-report.ts';
 import { formatTable } from '../report/table.ts';
-import {
-  count,
-  decimalBytes,
-  digits,
-  duration,
-  milliseconds,
-  NOT_MEASURED,
-  perSecond,
-  supported,
-} from '../report/units.ts';
+import { count, digits, duration, NOT_MEASURED, perSecond, supported } from '../report/units.ts';
 import { type Loaded, QUIET_WITHIN_S, type Restarted, type Row } from './stages.ts';
 
 export function loadedText(found: Loaded): string {
   const { idle, rows, loadS, firstTenthPerS, lastTenthPerS, retries, folderBytes, memoryBytes } = found;
-  return `p99 of the hot key while idle: ${milliseconds(idle.p99Ms)}
+  return `p99 of the hot key while idle: ${readableDuration(idle.p99Ms)}
 ${tableOf(rows)}load: ${perSecond(firstTenthPerS)} in the first tenth, ${perSecond(lastTenthPerS)} in the last; retried: ${failuresText(retries)}
 after ${duration(loadS)}: ${bytes(folderBytes)} on disk, ${bytes(memoryBytes)} of memory\n`;
 }
@@ -44,7 +37,7 @@ function tableOf(rows: readonly Row[]): string {
   return formatTable({ rows: [[...head, 'errors', 'hot errors'], ...cells] });
 }
 
-const bytes = (value: number | undefined): string => (value === undefined ? NOT_MEASURED : decimalBytes(value));
+const bytes = (value: number | undefined): string => (value === undefined ? NOT_MEASURED : readableSize(value));
 
 const failuresText = (failures: Sample['errors']): string =>
   Array.from(Object.entries(failures), ([why, times]) => `${count(times)} (${why})`).join(', ') || '0';

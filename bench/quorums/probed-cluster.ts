@@ -29,15 +29,15 @@ export const jittered = (delayMs: number, jitter: number): number =>
 
 /** `delayMs` is called for each message between nodes. Without it, they connect directly. */
 export async function ownCluster(options: LocalClusterOptions, delayMs?: () => number): Promise<ProbedCluster> {
-  const relay = new Relay();
-  const relayed = delayMs && { reachedAt: RELAY_HOST, between: (port: number) => relay.listen(port, () => delayMs) };
+  const relay = delayMs && new Relay(delayMs);
+  const relayed = relay && { reachedAt: RELAY_HOST, between: (port: number) => relay.listen(port) };
   const target = await ownTarget({ ...options, ...relayed }).catch((error) => {
-    relay.close();
+    relay?.close();
     throw error;
   });
   const probe = new Probe(target.addresses, 'quorums');
   const stop = async (): Promise<void> => {
-    await Promise.all([probe.close(), target.stop()]).finally(() => relay.close());
+    await Promise.all([probe.close(), target.stop()]).finally(() => relay?.close());
   };
   return { ...target, probe, members: target.info.nodes, stop };
 }

@@ -20,7 +20,7 @@ export function setupText({ nodes, down, n, durability, delay, clients, rowSecon
 
 export const settingText = ({ r, w, sloppy }: Setting): string => `r=${r} w=${w}${sloppy ? ' sloppy' : ''}`;
 
-export const METHOD = `Each client writes ${VALUE_BYTES} bytes through a random node, then immediately reads them through a random node.`;
+const METHOD = `Each client writes ${VALUE_BYTES} bytes through a random node, then immediately reads them through a random node.`;
 
 /** The p99 of fewer requests would be their maximum. */
 const P99_REQUESTS_MIN = 100;
@@ -139,7 +139,7 @@ function tableOf(report: QuorumsReport, heads: (columns: readonly Column[]) => T
 export const figuresTable = (report: QuorumsReport, hasP99 = true): Table =>
   tableOf(report, (columns) => [columns.map(({ head }) => head.join('\n').trim())], hasP99);
 
-export function legendTable(report: QuorumsReport): Table {
+function legendTable(report: QuorumsReport): Table {
   const rows = columnsOf(report).flatMap(({ head, meaning }) => (meaning ? [[head[0] || head[1], meaning]] : []));
   return { rows: [['column', 'meaning'], ...rows], words: 2 };
 }
@@ -162,7 +162,7 @@ export function adviceTable({ n, rows: measured }: QuorumsReport): Table {
   return { rows: [['you need', 'choose', 'the price', 'p50 ms: read', 'write'], ...rows], words: 3 };
 }
 
-export const USAGE = 'Set them for a request with `?r=2` or `?w=2`, or with `quorate bucket NAME --r 2 --w 2`.';
+const USAGE = 'Set them for a request with `?r=2` or `?w=2`, or with `quorate bucket NAME --r 2 --w 2`.';
 
 /** What makes the figures invalid. A quorum that lacks its owners is refused with 503, which is a result. */
 export function problemsOf({ rows, n, down }: QuorumsReport): readonly string[] {
@@ -178,7 +178,7 @@ export function problemsOf({ rows, n, down }: QuorumsReport): readonly string[] 
   });
 }
 
-export function notesOn(report: QuorumsReport): readonly string[] {
+function notesOn(report: QuorumsReport): readonly string[] {
   const { nodes, down, urls, n, delay, durability, rows, warnings } = report;
   const notes = [
     rows.some((row) => needsHint(row, report)) &&

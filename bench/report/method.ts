@@ -1,7 +1,10 @@
 /** How a report was measured, and what a reader has to know to be fair to its figures. */
+
+import { readableDuration } from '../../src/core/text/readable-duration.ts';
+import { readableSize } from '../../src/core/text/readable-size.ts';
 import type { BenchReport, Machine, Series } from './bench-report.ts';
 import { DEVIATION_MAX, isGeneratorLimited, isUnsteady } from './series.ts';
-import { count, decimalBytes, digits, duration, milliseconds, percent, plural, ratioText } from './units.ts';
+import { count, digits, duration, percent, plural, ratioText } from './units.ts';
 
 /** All that the figures depend on, in one line. */
 export function machineText(machine: Machine): string {
@@ -9,14 +12,14 @@ export function machineText(machine: Machine): string {
   const disk =
     flush === undefined
       ? 'flush not measured'
-      : `a flush of 4 KiB takes ${milliseconds(flush.p50Ms)} (p99 ${milliseconds(flush.p99Ms)})`;
+      : `a flush of 4 KiB takes ${readableDuration(flush.p50Ms)} (p99 ${readableDuration(flush.p99Ms)})`;
   const place = isDiskInMemory ? '; the disk of the nodes is in memory, so that nothing outlives a power cut' : '';
   const versions = `${kernel}, Node ${node.replace(/^v/, '')}`;
   const others =
     busyShare === undefined
       ? `load average at the start ${digits(load)}`
       : `${isBusy(machine) ? 'BUSY: ' : ''}other programs used ${percent(busyShare)} of the processors at the start`;
-  return `${cores} × ${cpu}, ${decimalBytes(memoryBytes)} of memory, ${versions}; ${disk}${place}; ${others}`;
+  return `${cores} × ${cpu}, ${readableSize(memoryBytes)} of memory, ${versions}; ${disk}${place}; ${others}`;
 }
 
 export const originText = ({ command, version, machine }: Pick<BenchReport, 'command' | 'version' | 'machine'>) =>

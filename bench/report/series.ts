@@ -1,18 +1,9 @@
 /** The columns in which the terminal and the docs show series. */
+
+import { readableSize } from '../../src/core/text/readable-size.ts';
 import type { BenchReport, Costs, Loop, Sample, Section, Series } from './bench-report.ts';
 import type { Table } from './table.ts';
-import {
-  count,
-  decimalBytes,
-  digits,
-  duration,
-  NOT_MEASURED,
-  perSecond,
-  plural,
-  rangeText,
-  size,
-  supported,
-} from './units.ts';
+import { count, digits, duration, NOT_MEASURED, perSecond, plural, rangeText, supported } from './units.ts';
 
 export const inSection = ({ series }: Pick<BenchReport, 'series'>, section: Section): readonly Series[] =>
   series.filter((one) => one.section === section);
@@ -66,7 +57,11 @@ const SETTINGS: readonly Setting[] = [
   },
   { title: 'nodes', cell: ({ nodes }) => count(nodes), phrase: ({ nodes }) => plural(nodes, 'node') },
   { title: 'keys', cell: ({ keys }) => count(keys), phrase: ({ keys }) => plural(keys, 'key') },
-  { title: 'value', cell: (one) => size(one.valueBytes), phrase: (one) => `values of ${size(one.valueBytes)}` },
+  {
+    title: 'value',
+    cell: (one) => readableSize(one.valueBytes),
+    phrase: (one) => `values of ${readableSize(one.valueBytes)}`,
+  },
   { title: 'distribution', isText: true, cell: (one) => one.distribution, phrase: (one) => `${one.distribution} keys` },
   { title: 'r', cell: ({ r }) => `${r ?? ''}`, phrase: ({ r }) => `r=${r}` },
   { title: 'w', cell: ({ w }) => `${w ?? ''}`, phrase: ({ w }) => `w=${w}` },
@@ -157,10 +152,10 @@ export function costTable(costs: Costs): Table {
   const { perPut, memory, disk, memoryOverTime = [], start, idleCpuPercent, valueBytes, nodes, durability } = costs;
   const rows = [[`cost, ${plural(nodes, 'node')}, durability ${durability}`, 'found']];
   if (perPut !== undefined) {
-    const put = `per PUT of ${size(valueBytes)}, w=2`;
+    const put = `per PUT of ${readableSize(valueBytes)}, w=2`;
     rows.push(
-      [`written to disk by each replica ${put}`, decimalBytes(perPut.diskBytesPerReplica)],
-      [`sent between nodes ${put}`, decimalBytes(perPut.wireBytes)],
+      [`written to disk by each replica ${put}`, readableSize(perPut.diskBytesPerReplica)],
+      [`sent between nodes ${put}`, readableSize(perPut.wireBytes)],
       [`flushes of all nodes ${put}`, digits(perPut.flushes)],
       [`processor time of all nodes ${put}`, `${digits(perPut.nodeCpuUs)} µs`],
       [`processor time of the client ${put}`, `${digits(perPut.clientCpuUs)} µs`],
@@ -170,14 +165,14 @@ export function costTable(costs: Costs): Table {
     const counts = found.map(({ keys }) => count(keys)).join(' / ');
     if (found.length > 0) rows.push([`${what}, ${counts} keys`, found.map(text).join(' / ')]);
   };
-  byKeys('disk space of a node', ({ bytesPerNode }) => decimalBytes(bytesPerNode), disk);
-  byKeys('memory of a node', ({ bytesPerNode }) => decimalBytes(bytesPerNode), memory);
+  byKeys('disk space of a node', ({ bytesPerNode }) => readableSize(bytesPerNode), disk);
+  byKeys('memory of a node', ({ bytesPerNode }) => readableSize(bytesPerNode), memory);
   const last = memoryOverTime.at(-1);
   if (last !== undefined) {
     // Memory that only grows is highest at the end.
     const bytes = [Math.max(...memoryOverTime.map(({ bytesPerNode }) => bytesPerNode)), last.bytesPerNode];
     const what = `memory of a node in ${duration(last.second)} of load, highest / at the end`;
-    rows.push([what, bytes.map(decimalBytes).join(' / ')]);
+    rows.push([what, bytes.map(readableSize).join(' / ')]);
   }
   byKeys('start of a killed node', ({ seconds }) => `${digits(seconds)} s`, start);
   if (idleCpuPercent !== undefined) {

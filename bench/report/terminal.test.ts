@@ -20,7 +20,7 @@ describe('a report in a terminal', () => {
     const text = formatReport(aReport());
     expect(text).toContain('quorate bench --part ycsb');
     expect(text).toContain(
-      '2 × Example CPU @ 2.50GHz, 8.2 GB of memory, Linux 6.1.0, Node 20.20.2; a flush of 4 KiB takes 0.42 ms',
+      '2 × Example CPU @ 2.50GHz, 7.6GiB of memory, Linux 6.1.0, Node 20.20.2; a flush of 4 KiB takes 0.42 ms',
     );
     expect(text).toMatch(/quorate +quorate 0\.1\.0 +flush +3/);
   });
@@ -33,7 +33,7 @@ describe('a report in a terminal', () => {
 
   it('tells what all have in common once, and has columns for the rest', () => {
     const text = formatReport(aReport({ series: [aRate(100, { connections: 1 }), aRate(900, { connections: 16 })] }));
-    expect(text).toContain('closed loop, 3 nodes, 100,000 keys, values of 100 B, uniform keys, sent by');
+    expect(text).toContain('closed loop, 3 nodes, 100,000 keys, values of 100B, uniform keys, sent by');
     expect(text).toMatch(/target +workload +connections +ops\/s/);
     expect(text).toMatch(/quorate +PUT w=2 +16 +900/);
   });
@@ -82,7 +82,7 @@ describe('a report in a terminal', () => {
     const { perPut, ...costs } = someCosts();
     const text = formatReport(aReport({ costs }));
     expect(perPut).toBeDefined();
-    expect(text).toMatch(/memory of a node, 100,000 \/ 1,000,000 keys +121 MB \/ 168 MB/);
+    expect(text).toMatch(/memory of a node, 100,000 \/ 1,000,000 keys +115MiB \/ 160MiB/);
     expect(text).not.toContain('flushes');
   });
 });

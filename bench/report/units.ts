@@ -1,9 +1,8 @@
 /** Figures for people, with their units. A figure that was not measured is a dash, never a nought. */
+import { readableDuration } from '../../src/core/text/readable-duration.ts';
 import { median, type Ratio, ratioOf } from '../statistics.ts';
 
 export const NOT_MEASURED = '–';
-
-const [KIB, MIB] = [1024, 1024 ** 2];
 
 /** 14,177 */
 export const count = (value: number): string => Math.round(value).toLocaleString('en-US');
@@ -53,10 +52,6 @@ export function pairedRatioText(numerators: readonly number[] = [], denominators
   return ratio === undefined && Number.isFinite(ofMedians) ? times(ofMedians) : ratioText(ratio);
 }
 
-/** 3.21 ms, 1.25 s */
-export const milliseconds = (value: number): string =>
-  value >= 1000 ? `${digits(value / 1000)} s` : `${digits(value)} ms`;
-
 /** 0.25 is 25 % */
 export const percent = (share: number): string => `${count(100 * share)} %`;
 
@@ -65,27 +60,7 @@ export const smallPercent = (share: number): string => `${Number((100 * share).t
 
 export const times = (ratio: number): string => `${digits(ratio)}×`;
 
-/** Of values and pages, which come in powers of two: 100 B, 4 KiB, 1 MiB. */
-export function size(bytes: number): string {
-  if (bytes >= MIB) return `${digits(bytes / MIB)} MiB`;
-  return bytes >= KIB ? `${digits(bytes / KIB)} KiB` : `${count(bytes)} B`;
-}
-
-/** Of memory, disk and wire, in powers of ten: 850 B, 12.3 kB, 187 MB. */
-export function decimalBytes(bytes: number): string {
-  if (bytes >= 1e9) return `${digits(bytes / 1e9)} GB`;
-  if (bytes >= 1e6) return `${digits(bytes / 1e6)} MB`;
-  return bytes >= 1e4 ? `${digits(bytes / 1e3)} kB` : `${digits(bytes)} B`;
-}
-
-/** 12 s, 4 min 5 s, 1 h 2 min */
-export function duration(seconds: number): string {
-  const whole = Math.round(seconds);
-  if (whole < 60) return `${whole} s`;
-  if (whole < 3600) return `${Math.floor(whole / 60)} min${whole % 60 === 0 ? '' : ` ${whole % 60} s`}`;
-  const minutes = Math.round(whole / 60);
-  return `${Math.floor(minutes / 60)} h${minutes % 60 === 0 ? '' : ` ${minutes % 60} min`}`;
-}
+export const duration = (seconds: number): string => readableDuration(1000 * seconds);
 
 export const plural = (value: number, word: string): string => `${count(value)} ${word}${value === 1 ? '' : 's'}`;
 

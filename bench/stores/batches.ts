@@ -73,7 +73,7 @@ export function inBatches(store: Store, format: BatchFormat, size: number, keys:
   };
 }
 
-export function countOf(body: Buffer, part: Buffer): number {
+function countOf(body: Buffer, part: Buffer): number {
   let found = 0;
   for (let at = body.indexOf(part); at >= 0; at = body.indexOf(part, at + part.length)) found++;
   return found;
