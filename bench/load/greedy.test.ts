@@ -36,5 +36,5 @@ it.each([
   const key = Buffer.from('bench/key-').toString('hex');
   const sent = calls.map(([path, message]) => [path, message.split(key).length - 1]);
   expect(sent).toEqual([[`/etcdserverpb.KV/${method}`, keys]]);
-  expect(recorder.sample().errors).toEqual({ 'grpc-error': 1 });
+  expect(recorder.sample().errors).toEqual({ 'grpc-status 8': 1 });
 });

@@ -53,9 +53,9 @@ it('writes after a read by a transaction on the revision that was seen', async (
 it.each([
   ['read', [HEADER], 'not-found'],
   ['scan', [HEADER], 'not-found'],
-  ['update', [14], 'grpc-error'],
+  ['update', [14], 'grpc-status 14'],
   ['read-modify-write', [FOUND, HEADER], 'conflict'],
-  ['read-modify-write', [FOUND, 14], 'grpc-error'],
+  ['read-modify-write', [FOUND, 14], 'grpc-status 14'],
 ] as const)('fails a %s that gets %j with %s', async (kind, responses, failure) => {
   expect((await run(ETCD, { kind, key }, [...responses])).failure).toBe(failure);
 });

@@ -2,19 +2,17 @@
  * Unary gRPC calls over HTTP/2 (RFC 9113) without TLS. It writes the frames itself, because a general client takes
  * several times the processor time of the HTTP sessions, which the measured store on the same cores would lack.
  *
- * Response headers are not decoded. A unary call has a message only if it has succeeded, so a failure is noticed, but
- * its status is unknown.
+ * It allows the server no table of headers, so that the status of a call can be read without a decoder for HPACK.
  */
 import { connect, type Socket } from 'node:net';
 import { urlToHttpOptions } from 'node:url';
+import { failureIn, GRPC_ERROR } from './grpc-status.ts';
 import { CONNECTION, type Failure } from './store.ts';
-
-export const GRPC_ERROR = 'grpc-error';
 
 const PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';
 const [DATA, HEADERS, RST_STREAM, SETTINGS, PING, GOAWAY, WINDOW_UPDATE] = [0, 1, 3, 4, 6, 7, 8];
 const [END_STREAM, ACK, END_HEADERS] = [1, 1, 4];
-const INITIAL_WINDOW_SIZE = 4;
+const [HEADER_TABLE_SIZE, INITIAL_WINDOW_SIZE] = [1, 4];
 const CANCEL = 8;
 const FRAME_HEAD_BYTES = 9;
 const FRAME_BYTES_MAX = 16_384;
@@ -65,7 +63,7 @@ export class GrpcConnection {
     this.socket.on('data', (chunk: Buffer) => this.read(chunk));
     for (const event of ['error', 'close']) this.socket.on(event, () => this.close());
     this.output = PREFACE;
-    this.send(SETTINGS, 0, 0, fromCharCode(0, INITIAL_WINDOW_SIZE) + uint32(RECEIVE_WINDOW_BYTES));
+    this.send(SETTINGS, 0, 0, setting(HEADER_TABLE_SIZE, 0) + setting(INITIAL_WINDOW_SIZE, RECEIVE_WINDOW_BYTES));
     this.send(WINDOW_UPDATE, 0, 0, uint32(RECEIVE_WINDOW_BYTES));
     this.flush();
   }
@@ -158,9 +156,9 @@ export class GrpcConnection {
     if (type === DATA) {
       call?.received.push(payload);
       this.acknowledge(payload.length);
-    }
-    if (type === DATA || type === HEADERS) {
-      if (call && flags & END_STREAM) this.end(call, messageIn(call.received));
+      if (call && flags & END_STREAM) this.end(call, GRPC_ERROR);
+    } else if (type === HEADERS) {
+      if (call && flags & END_STREAM) this.end(call, failureIn(payload) ?? messageIn(call.received));
     } else if (type === WINDOW_UPDATE) {
       if (id === 0) this.windowBytes += payload.readUInt32BE();
       else if (call) call.windowBytes += payload.readUInt32BE();
@@ -203,3 +201,4 @@ function messageIn(parts: readonly Buffer[]): Buffer | Failure {
 
 const { fromCharCode } = String;
 const uint32 = (n: number): string => fromCharCode(n >>> 24, (n >>> 16) & 255, (n >>> 8) & 255, n & 255);
+const setting = (id: number, value: number): string => fromCharCode(0, id) + uint32(value);

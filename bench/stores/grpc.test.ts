@@ -31,10 +31,30 @@ it('fails a call that is refused or reset, and carries on', async () => {
   });
   const caller = await callerAt(address);
   expect([await caller.call('/s/m', 'refuse'), await caller.call('/s/m', 'reset')]).toEqual([
-    'grpc-error',
+    'grpc-status 14',
     'grpc-error',
   ]);
   expect(`${await caller.call('/s/m', 'next')}`).toBe('next');
+});
+
+it('takes the status from the trailers, even after a whole message, and each time that it repeats', async () => {
+  const { address } = await testGrpcServer((request) => ({
+    message: echo(request),
+    trailers: { 'grpc-message': 'grpc-status 0', 'grpc-status': `${request}` },
+  }));
+  const caller = await callerAt(address);
+  for (const status of [...Array(17).keys(), 14, 0, 14, 0]) {
+    expect(await caller.call('/s/m', `${status}`)).toEqual(status === 0 ? Buffer.from('0') : `grpc-status ${status}`);
+  }
+});
+
+it.each([
+  ['a message without a status', { message: '00', trailers: { other: '0' } }],
+  ['a message with an empty status', { message: '00', trailers: { 'grpc-status': '' } }],
+  ['OK without a message', 0],
+])('fails a call that gets %s', async (_, response) => {
+  const { address } = await testGrpcServer(() => response);
+  expect(await (await callerAt(address)).call('/s/m', '')).toBe('grpc-error');
 });
 
 it('closes only the caller whose call has timed out', async () => {

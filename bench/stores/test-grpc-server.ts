@@ -1,10 +1,14 @@
-import { createServer, type Http2Session, type ServerHttp2Stream } from 'node:http2';
+import { createServer, type Http2Session, type OutgoingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
 import { buffer } from 'node:stream/consumers';
 import { onTestFinished } from 'vitest';
 import { portOf } from './test-server.ts';
 
-/** Returns the response in hexadecimal, or a gRPC status other than OK. Undefined sends nothing. */
-type Handler = (request: Buffer, stream: ServerHttp2Stream) => string | number | undefined;
+/** A message in hexadecimal with the status OK, a status without a message, or a message with these trailers. */
+type Response = string | number | { readonly message: string; readonly trailers: OutgoingHttpHeaders };
+/** Undefined sends nothing. */
+type Handler = (request: Buffer, stream: ServerHttp2Stream) => Response | undefined;
+
+const OK = { 'grpc-status': 0 };
 
 /** A gRPC server on Node's own HTTP/2, until the test ends. It notes each call's path and its message in hexadecimal. */
 export async function testGrpcServer(handle: Handler) {
@@ -16,11 +20,12 @@ export async function testGrpcServer(handle: Handler) {
     if (data === undefined || stream.closed) return;
     calls.push([headers[':path'], data.toString('hex', 5)]);
     const response = handle(data.subarray(5), stream);
-    if (typeof response === 'number') stream.respond({ 'grpc-status': response }, { endStream: true });
-    if (typeof response !== 'string') return;
+    if (response === undefined) return;
+    if (typeof response === 'number') return stream.respond({ 'grpc-status': response }, { endStream: true });
+    const { message, trailers } = typeof response === 'string' ? { message: response, trailers: OK } : response;
     stream.respond({}, { waitForTrailers: true });
-    stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': 0 }));
-    stream.end(Buffer.from((response.length / 2).toString(16).padStart(10, '0') + response, 'hex'));
+    stream.on('wantTrailers', () => stream.sendTrailers(trailers));
+    stream.end(Buffer.from((message.length / 2).toString(16).padStart(10, '0') + message, 'hex'));
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   onTestFinished(() => {
