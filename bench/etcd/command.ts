@@ -1,13 +1,12 @@
 /** Quorate beside etcd: the README's table, from one run on two clusters that take turns. */
 import { writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { type Command, Option } from 'commander';
+import type { Command } from 'commander';
 import { addLoadOptions } from '../command/options.ts';
-import { orderOf } from '../command/rounds.ts';
 import { type Runner, type RunnerOptions, type Side, withRunner } from '../command/runner.ts';
 import { jsonOption } from '../command/scenario.ts';
 import type { Target } from '../command/target.ts';
-import { BULK_KEYS, GREEDY_KINDS, type GreedyKind } from '../load/greedy.ts';
+import { BULK_KEYS } from '../load/greedy.ts';
 import { GET, keyName, PUT } from '../load/operations.ts';
 import type { Sample } from '../report/bench-report.ts';
 import { checkMachine } from '../report/machine.ts';
@@ -17,83 +16,88 @@ import { announce } from '../report/progress.ts';
 import { expectWritable, jsonReport } from '../report/report-file.ts';
 import { count } from '../report/units.ts';
 import { expectValid, tallyOf } from '../report/validity.ts';
-import { measureRow, prepareModest } from '../scenarios/greedy-client.ts';
 import { inBatches } from '../stores/batches.ts';
 import { expectEtcd, openEtcd } from './etcd-subject.ts';
-import { failedIn, measureRun, RATE_PER_S, requestsIn } from './freeze.ts';
+import { DEADLINE_MS, freezeS, measureFreezes, RATE_PER_S } from './freeze.ts';
+import { measureGreedy } from './greedy-client.ts';
+import { LISTED, listingsOf } from './listings.ts';
 import { openQuorate } from './quorate-subject.ts';
-import type { Run } from './report.ts';
 import { type EtcdReport, etcdReport } from './report.ts';
 import type { Subject } from './subject.ts';
 import { etcdSummary } from './text.ts';
-import { sendTraffic, VALUE_BYTES } from './traffic.ts';
+import { VALUE_BYTES } from './traffic.ts';
 
 interface EtcdOptions extends RunnerOptions {
   readonly etcd: string;
-  readonly greedy: GreedyKind;
   readonly json?: string;
 }
 
-const LISTED = 50;
 /** Batches write these disjoint sets of keys in turn, so that concurrent ones do not compete for a key. */
 const BULK_SETS = 10;
-/** Those of the published run: each figure is measured for 21 s. Node.js 24 needs this warm-up to reach its rate. */
+/** Those of the published run: each rate is measured for 21 s. Node.js 24 needs this warm-up to reach its rate. */
 const DEFAULTS = { keys: 10_000, connections: 64, seconds: 7, repetitions: 3, warmupRequests: 25_000 };
-/** At the measured rate, Quorate's code would take a minute to warm up. */
-const WARMUP_PER_S = 2000;
-const GREEDY_WARMUP_S = 2;
 
 export function addEtcd(bench: Command): void {
   const command = bench
     .command('etcd')
     .description('compare rates and latencies with etcd, also with a frozen node')
     .option('--etcd <program>', 'etcd 3.4 or later', 'etcd')
-    .addOption(new Option('--greedy <part>', 'as in overload').choices(GREEDY_KINDS).default('batches'))
     .addOption(jsonOption())
     .action((given: EtcdOptions) => compare({ ...given, keys: Math.max(given.keys, BULK_KEYS), value: VALUE_BYTES }));
   addLoadOptions(command, DEFAULTS);
 }
 
 async function compare(options: EtcdOptions): Promise<void> {
-  const { etcd: program, greedy: greedyKind, seconds, json } = options;
+  const { etcd: program, seconds, json } = options;
   expectEtcd(program);
   await expectWritable(json);
   announce(takesS(options));
-  const origin = { ...newOrigin(), machine: await checkMachine(tmpdir()), ratePerS: RATE_PER_S, seconds };
+  const origin = { ...newOrigin(), format: 2, machine: await checkMachine(tmpdir()) };
+  const method = { seconds, ratePerS: RATE_PER_S, freezeS: freezeS(seconds), deadlineMs: DEADLINE_MS };
   const report: EtcdReport = await withRunner(options, async (runner) => {
-    const own = await openQuorate(runner);
-    const withBad = await openEtcd(runner, program);
-    const [leader, follower] = [await withBad('leader'), await withBad('follower')];
-    const modest = [await prepareModest(runner, own, options.keys), await prepareModest(runner, leader, options.keys)];
-    const rates = await measureRates(runner, [own, leader]);
-    const runs = await measureFrozen(runner, own, [leader, follower]);
+    const [own, etcd] = [await openQuorate(runner), await openEtcd(runner, program)];
+    await runner.fill({ ...own, store: own.linearizable, settled: undefined });
+    for (const target of [own, etcd]) await runner.fill(target);
+    const rates = await measureRates(runner, own, etcd);
+    const { calm, freezes } = await measureFreezes(runner, [own, etcd]);
     // These two come last, because etcd keeps every version that they write.
-    rates.push(await measureBulk(runner, [own, leader]));
-    const greedy = await measureModest(runner, greedyKind, modest);
-    return etcdReport.parse({ ...origin, rates, runs, greedyKind, greedy });
+    rates.push(await measureBulk(runner, [own, etcd]));
+    const greedy = await measureGreedy(runner, [own, etcd]);
+    const found = { etcdVersion: etcd.info.version, rates, calm, freezes, greedy };
+    return etcdReport.parse({ ...origin, ...method, ...found });
   });
   if (json !== undefined) await writeFile(json, jsonReport(report));
   process.stdout.write(`${machineText(report.machine)}\n\n${etcdSummary(report)}`);
 }
 
-/** A round has 8 measurements of rates, 6 around freezes and 2 beside a greedy client, and rests between them. */
+/** A round has 9 measurements of rates, 2 of healthy clusters, 2 beside a greedy client, 4 freezes, and their lead-ins. */
 function takesS({ seconds, repetitions, warmup, warmupRequests = 0 }: EtcdOptions): number {
-  const warmupS = warmup === undefined ? warmupRequests / 400 : (8 + 3 * repetitions) * warmup;
-  return 30 + warmupS + repetitions * (16 * seconds + 32);
+  const warmupS = warmup === undefined ? warmupRequests / 600 : 13 * warmup;
+  return 30 + warmupS + repetitions * (13 * seconds + 4 * freezeS(seconds) + 13);
 }
 
-async function measureRates(runner: Runner, targets: readonly Target[]) {
-  const sides = (load: Omit<Side, 'target'>) => targets.map((target) => ({ ...load, target }));
-  const operate: Side['operate'] = ({ key }, client) => client.run({ kind: 'scan', key, limit: LISTED });
-  const listings = sides({ mix: GET, workload: `listings of ${LISTED} values`, connections: 8, operate });
-  const rates = [
-    await runner.run(sides({ mix: PUT, workload: 'writes' })),
-    await runner.run(sides({ mix: GET, workload: 'reads' })),
-    // A listing runs its hot code once for each value.
-    await runner.run(listings, { warmupRequests: (runner.options.warmupRequests ?? 0) / 20 }),
+/** Returns the pairs of Quorate's and etcd's series. etcd's writes stand beside those of both of Quorate's buckets. */
+async function measureRates(runner: Runner, own: Subject, etcd: Subject) {
+  const { keys, warmupRequests = 0 } = runner.options;
+  const sides = (load: Omit<Side, 'target'>) => [own, etcd].map((target) => ({ ...load, target }));
+  const linearizable = { target: own, store: own.linearizable, generator: 'sessions' } as const;
+  const writes = [
+    ...sides({ mix: PUT, workload: 'writes', generator: 'sessions' }),
+    { ...linearizable, mix: PUT, workload: 'linearizable writes' },
   ];
-  expectValid(rates.flat().map(tallyOf));
-  return rates;
+  // One by one, because the sides of a cluster would share its warm-up.
+  for (const side of writes) await runner.run([side], { repetitions: 0 });
+  const [plain, ofEtcd, ordered] = await runner.run(writes);
+  const reads = await runner.run(sides({ mix: GET, workload: 'reads' }));
+  const listingAt = listingsOf(keys);
+  const operate: Side['operate'] = ({ number }, client) => client.run(listingAt(number));
+  const listing = { mix: GET, workload: `listings of ${LISTED} values`, connections: 8, operate };
+  // A listing runs its hot code once for each value.
+  const listings = await runner.run(sides(listing), { warmupRequests: warmupRequests / 20 });
+  // For the latencies, which include linearizable reads.
+  await runner.run([{ ...linearizable, mix: GET }], { repetitions: 0, warmupRequests: warmupRequests / 3 });
+  expectValid(runner.series.map(tallyOf));
+  return [[plain, ofEtcd], [ordered, ofEtcd], reads, listings];
 }
 
 async function measureBulk(runner: Runner, targets: readonly Target[]) {
@@ -114,40 +118,4 @@ async function measureBulk(runner: Runner, targets: readonly Target[]) {
   const found = series.map((one) => ({ ...one, median: inKeys(one.median), repetitions: one.repetitions.map(inKeys) }));
   expectValid(found.map(tallyOf));
   return found;
-}
-
-async function measureFrozen(runner: Runner, own: Subject, etcd: readonly Subject[]): Promise<readonly Run[]> {
-  const { options, say } = runner;
-  const { seconds, repetitions, warmup, warmupRequests = 0 } = options;
-  const subjects = [own, ...etcd];
-  const runs: Run[] = [];
-  say('warm-up of linearizable requests');
-  if (warmup === undefined) await sendTraffic(own.newKinds(), WARMUP_PER_S, warmupRequests / WARMUP_PER_S);
-  for (let round = 0; round < repetitions; round++) {
-    for (const subject of orderOf(subjects.length, round).flatMap((i) => subjects[i] ?? [])) {
-      say(`frozen node, round ${round + 1} of ${repetitions}: ${subject.info.name}`);
-      await subject.recover();
-      const warmupS = warmup ?? subject.restS;
-      const run = await measureRun(subject, seconds, warmupS);
-      expectValid([
-        { name: subject.info.name, requests: requestsIn(run.calm.kinds), failed: failedIn(run.calm.kinds) },
-      ]);
-      runs.push(run);
-      await subject.recover();
-    }
-  }
-  return runs;
-}
-
-async function measureModest(runner: Runner, kind: GreedyKind, sides: readonly Side[]) {
-  const found = sides.map((side): { side: Side; rounds: object[] } => ({ side, rounds: [] }));
-  const warmup = { ...runner.options, seconds: Math.min(runner.options.seconds, GREEDY_WARMUP_S) };
-  // Round 0 is the warm-up.
-  for (let round = 0; round <= runner.options.repetitions; round++) {
-    for (const { side, rounds } of orderOf(sides.length, round).flatMap((i) => found[i] ?? [])) {
-      const { modest, greedy } = await measureRow(runner, kind, side, round > 0 ? runner.options : warmup);
-      if (round > 0) rounds.push({ modest: modest[0]?.median, greedy });
-    }
-  }
-  return found.map(({ rounds }) => rounds);
 }

@@ -12,11 +12,8 @@ import { TIMEOUT_MS } from '../load/measure.ts';
 import { ETCD } from '../stores/etcd.ts';
 import { connectGrpc } from '../stores/grpc.ts';
 import { fieldAt, integerField } from '../stores/protobuf.ts';
-import type { Setup } from './report.ts';
-import type { Subject } from './subject.ts';
-import { fillKeys, putAndGet } from './traffic.ts';
-
-type EtcdSetup = Extract<Setup, { store: 'etcd' }>;
+import type { FreezeName } from './report.ts';
+import type { Subject, Trial } from './subject.ts';
 
 const MEMBERS = 3;
 const WITHIN_MS = 60_000;
@@ -32,8 +29,8 @@ export function expectEtcd(program: string): void {
   }
 }
 
-/** Starts three members, and returns them for each role of the one that freezes. The runner removes them. */
-export async function openEtcd(runner: Runner, program: string) {
+/** Starts three members. The runner removes them. */
+export async function openEtcd(runner: Runner, program: string): Promise<Subject> {
   runner.say('starting etcd');
   const ports = await freePorts(2 * MEMBERS);
   const workspace = new Workspace(tmpdir());
@@ -50,18 +47,18 @@ export async function openEtcd(runner: Runner, program: string) {
   await Promise.all(members.map((member) => member.start(members)));
   const target = await runner.open(peerTarget({ store: ETCD, addresses: members.map(({ url }) => url) }));
   const healthy = members.filter((member) => member !== frozen).map(({ url }) => url);
-  await fillKeys(ETCD, healthy);
-  return async (role: EtcdSetup['role']): Promise<Subject> => {
-    const recover = () => elect(role === 'leader' ? frozen : other, members);
-    await recover();
-    return {
-      ...target,
-      setup: { store: 'etcd', role },
-      restS: 1,
-      newKinds: () => putAndGet(ETCD, healthy, 'linearizable '),
-      signal: (signal) => frozen.signal(signal),
-      recover,
-    };
+  const trial = (name: FreezeName, leader: Member): Trial => ({
+    store: ETCD,
+    prepare: () => elect(leader, members),
+    rowOf: () => name,
+  });
+  return {
+    ...target,
+    healthy,
+    linearizable: ETCD,
+    trials: [trial('etcdFollower', other), trial('etcdLeader', frozen)],
+    signal: (signal) => frozen.signal(signal),
+    recover: () => elect(other, members),
   };
 }
 
@@ -126,7 +123,7 @@ class Member {
       `--initial-cluster=${members.map((member) => `${member.options.name}=${member.peerUrl}`)}`,
       // The default since 3.5. Without it, a follower that was cut off deposes a healthy leader.
       '--pre-vote=true',
-      // For the batches and large values of a greedy client.
+      // For batches, of which etcd keeps every version.
       '--max-txn-ops=1000',
       `--quota-backend-bytes=${2 ** 33}`,
     ];

@@ -1,47 +1,98 @@
+/** What clients of the other nodes see of a healthy cluster, and of one with a frozen node. */
 import { setTimeout as pause } from 'node:timers/promises';
-import { quantile, sum } from '../statistics.ts';
-import type { Figures, Run } from './report.ts';
-import type { Subject } from './subject.ts';
-import { type Outcome, sendTraffic } from './traffic.ts';
+import type { Runner } from '../command/runner.ts';
+import { TIMEOUT_MS } from '../load/measure.ts';
+import { expectValid } from '../report/validity.ts';
+import { quantile } from '../statistics.ts';
+import { TIMEOUT } from '../stores/store.ts';
+import type { Calm, Freeze } from './report.ts';
+import type { Subject, Trial } from './subject.ts';
+import { type Outcome, putAndGet, type RequestKind, sendTraffic } from './traffic.ts';
 
 export const RATE_PER_S = 400;
-/** Requests flow for this long before they are measured. */
-const LEAD_IN_MS = 1000;
+/** During a freeze, a write that takes longer has failed. So no store's own deadline becomes a figure. */
+export const DEADLINE_MS = 250;
+/** Twice etcd's longest election timeout. */
+const FREEZE_S_MAX = 4;
+/** Requests flow for this long before they are measured, so that the clients have connected. */
+const LEAD_IN_MS = 500;
 
-/** Measures the healthy cluster, and then a freeze. It lasts until the last request has ended, so that it rescues none. */
-export async function measureRun(subject: Subject, seconds: number, warmupS: number): Promise<Run> {
-  await sendTraffic(subject.newKinds(), RATE_PER_S, warmupS);
-  const calm = await measureAround(subject, seconds, () => {});
-  await subject.recover();
-  const frozen = await measureAround(subject, seconds, () => subject.signal('SIGSTOP'));
-  subject.signal('SIGCONT');
-  return { setup: subject.setup, version: subject.info.version, calm, trials: [frozen] };
+export const freezeS = (seconds: number): number => Math.min(seconds, FREEZE_S_MAX);
+
+/** Returns the rounds of each healthy cluster, and the rows of all freezes. The stores take turns. */
+export async function measureFreezes(runner: Runner, subjects: readonly Subject[]) {
+  const { seconds, repetitions, keys } = runner.options;
+  const calm = subjects.map((): Calm[] => []);
+  const freezes: Freeze[] = [];
+  for (let round = 0; round < repetitions; round++) {
+    const say = (what: string, { info }: Subject) =>
+      runner.say(`round ${round + 1} of ${repetitions}: ${info.name}, ${what}`);
+    for (const [i, subject] of subjects.entries()) {
+      say('healthy', subject);
+      await subject.trials[0].prepare();
+      calm[i]?.push(await measureCalm(subject, keys, seconds));
+    }
+    for (const turn of [0, 1] as const) {
+      for (const subject of subjects) {
+        say('frozen node', subject);
+        freezes.push(...(await measureFreeze(subject, subject.trials[turn], keys, freezeS(seconds))));
+      }
+    }
+  }
+  return { calm, freezes };
 }
 
-/** Calls `begin` after the lead-in, and measures from that moment. */
-async function measureAround(subject: Subject, seconds: number, begin: () => void) {
-  const kinds = subject.newKinds();
+async function measureCalm(subject: Subject, keys: number, seconds: number): Promise<Calm> {
+  const { store, linearizable, healthy, info } = subject;
+  const kinds = [...new Set([store, linearizable])].flatMap((one) => putAndGet(one, healthy, TIMEOUT_MS));
+  const outcomes = await afterLeadIn(kinds, keys, seconds, () => {});
+  const failed = outcomes.filter(({ failure }) => failure !== undefined).length;
+  expectValid([{ name: `${info.name}, without a fault`, requests: outcomes.length, failed }]);
+  const p99Ms = Math.max(...kinds.map((kind) => p99MsOf(outcomes.filter((one) => one.kind === kind)) ?? 0));
+  return { requests: outcomes.length, failed, p99Ms };
+}
+
+/** The freeze lasts until the last request has ended, so that its end rescues none. */
+async function measureFreeze(subject: Subject, trial: Trial, keys: number, seconds: number) {
+  await trial.prepare();
+  const kinds = putAndGet(trial.store, subject.healthy, DEADLINE_MS);
+  const outcomes = await afterLeadIn(kinds, keys, seconds, () => subject.signal('SIGSTOP'));
+  subject.signal('SIGCONT');
+  await subject.recover();
+  const writes = outcomes.filter(({ kind }) => kind.operation === 'update');
+  const rows = new Set(writes.map(({ key }) => trial.rowOf(key)));
+  return [...rows].map((name) => ({ name, ...summarize(writes.filter(({ key }) => trial.rowOf(key) === name)) }));
+}
+
+/** Calls `begin` after the lead-in, and returns the requests that were due from then on. */
+async function afterLeadIn(kinds: readonly RequestKind[], keys: number, seconds: number, begin: () => void) {
   const startMs = performance.now() + LEAD_IN_MS;
   const [outcomes] = await Promise.all([
-    sendTraffic(kinds, RATE_PER_S, LEAD_IN_MS / 1000 + seconds),
+    sendTraffic(kinds, keys, RATE_PER_S, LEAD_IN_MS / 1000 + seconds),
     pause(LEAD_IN_MS).then(begin),
   ]);
-  const during = outcomes.filter(({ dueMs }) => dueMs >= startMs);
-  return { kinds: kinds.map(({ name }) => figuresOf(name, during)) };
+  return outcomes.filter(({ dueMs }) => dueMs >= startMs);
 }
 
-function figuresOf(kind: string, all: readonly Outcome[]): Figures {
-  const outcomes = all.filter((outcome) => outcome.kind === kind);
+type Timed = Pick<Outcome, 'dueMs' | 'latencyMs' | 'failure'>;
+
+export function summarize(writes: readonly Timed[]): Omit<Freeze, 'name'> {
   const errors: Record<string, number> = {};
-  for (const { failure } of outcomes) if (failure !== undefined) errors[failure] = (errors[failure] ?? 0) + 1;
-  const latencies = outcomes.map(({ latencyMs }) => Math.max(0, latencyMs));
-  return { kind, requests: outcomes.length, errors, p99Ms: quantile(latencies, 0.99) || 0 };
+  const failedAtMs: number[] = [];
+  const served: Timed[] = [];
+  for (const write of writes) {
+    const failure = write.failure ?? (write.latencyMs > DEADLINE_MS ? TIMEOUT : undefined);
+    if (failure === undefined) served.push(write);
+    else {
+      errors[failure] = (errors[failure] ?? 0) + 1;
+      failedAtMs.push(write.dueMs);
+    }
+  }
+  const failingMs = failedAtMs.length === 0 ? 0 : Math.max(...failedAtMs) - Math.min(...failedAtMs);
+  return { writes: writes.length, errors, failingMs, p99Ms: p99MsOf(served) };
 }
 
-export const failedIn = (kinds: readonly Figures[]): number =>
-  sum(kinds.flatMap(({ errors }) => Object.values(errors)));
-
-export const requestsIn = (kinds: readonly Figures[]): number => sum(kinds.map(({ requests }) => requests));
-
-/** The p99 of the kind for which it is highest. */
-export const worstP99Ms = (kinds: readonly Figures[]): number => Math.max(0, ...kinds.map(({ p99Ms }) => p99Ms));
+function p99MsOf(outcomes: readonly Timed[]): number | undefined {
+  const latencies = outcomes.map(({ latencyMs }) => latencyMs);
+  return latencies.length === 0 ? undefined : quantile(latencies, 0.99);
+}

@@ -1,42 +1,51 @@
 /** What one `quorate bench etcd` has found: the form of its JSON file. */
 import { z } from 'zod';
-import { GREEDY_KINDS } from '../load/greedy.ts';
 import { type Frozen, machine, sample, series } from '../report/bench-report.ts';
+
+const amount = z.number().nonnegative();
+const whole = z.int().nonnegative();
 
 /** Quorate's, then etcd's. */
 const both = <T extends z.ZodType>(schema: T) => z.tuple([schema, schema]);
 
-const setup = z.discriminatedUnion('store', [
-  z.object({ store: z.literal('quorate') }),
-  z.object({ store: z.literal('etcd'), role: z.enum(['leader', 'follower']) }),
-]);
+/** One round of a healthy cluster. The p99 is that of the slowest kind of request, and includes those that failed. */
+const calm = z.object({ requests: whole, failed: whole, p99Ms: amount });
 
-/** Of the requests of one kind. The p99 includes those that failed. */
-const figures = z.object({
-  kind: z.string(),
-  requests: z.int(),
-  errors: z.record(z.string(), z.int()),
-  p99Ms: z.number(),
+/** The writes of one row that were due in one freeze. */
+const freeze = z.object({
+  /** The store or bucket, and the frozen node's role for the written keys. A default bucket has no roles. */
+  name: z.enum(['default', 'linearizableLeader', 'linearizableFollower', 'etcdLeader', 'etcdFollower']),
+  writes: whole,
+  /** By status, or by what came instead. */
+  errors: z.record(z.string(), whole),
+  /** From the start of the first write that failed to the start of the last. */
+  failingMs: amount,
+  /** Of the writes that succeeded. */
+  p99Ms: amount.optional(),
 });
-const measured = z.object({ kinds: z.array(figures) });
 
 export const etcdReport = z.object({
-  format: z.literal(1),
+  format: z.literal(2),
   date: z.iso.datetime({ offset: true }),
   machine,
   command: z.string(),
   /** Of the Quorate whose benchmark this is, with its commit. */
   version: z.string(),
-  ratePerS: z.int().positive(),
-  seconds: z.number().positive(),
-  runs: z.array(z.object({ setup, version: z.string(), calm: measured, trials: z.array(measured) })),
+  etcdVersion: z.string(),
+  /** Of each figure in each round. */
+  seconds: amount,
   rates: z.array(both(series.pick({ workload: true, keys: true, connections: true, repetitions: true, ratios: true }))),
-  greedyKind: z.enum(GREEDY_KINDS),
+  /** Of the healthy clusters, and during freezes. */
+  ratePerS: amount,
+  calm: both(z.array(calm)),
+  freezeS: amount,
+  deadlineMs: amount,
+  freezes: z.array(freeze),
   /** The figures of both clients in each round. */
   greedy: both(z.array(z.object({ modest: sample, greedy: sample }))),
 });
 
 export type EtcdReport = Frozen<z.infer<typeof etcdReport>>;
-export type Run = EtcdReport['runs'][number];
-export type Setup = Run['setup'];
-export type Figures = Run['calm']['kinds'][number];
+export type Calm = EtcdReport['calm'][0][number];
+export type Freeze = EtcdReport['freezes'][number];
+export type FreezeName = Freeze['name'];

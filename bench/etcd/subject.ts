@@ -1,15 +1,24 @@
 import type { Target } from '../command/target.ts';
-import type { Setup } from './report.ts';
-import type { RequestKind } from './traffic.ts';
+import type { Store } from '../stores/store.ts';
+import type { FreezeName } from './report.ts';
 
 /** A running cluster, of which one fixed node is to freeze. */
 export interface Subject extends Target {
-  readonly setup: Setup;
-  /** The seconds of load after which the cluster has forgotten a freeze. */
-  readonly restS: number;
-  /** The kinds of request, with new clients of the other nodes. */
-  newKinds(): readonly RequestKind[];
+  /** Of the other nodes. */
+  readonly healthy: readonly string[];
+  /** Where its writes are linearizable. It may be `store` itself. */
+  readonly linearizable: Store;
+  readonly trials: readonly [Trial, Trial];
   signal(signal: 'SIGSTOP' | 'SIGCONT'): void;
-  /** Resolves once all nodes see each other, and that node has the role of the setup. */
+  /** Resolves once the node has rejoined the others after a freeze. */
   recover(): Promise<void>;
+}
+
+/** One freeze of the node, with requests to one store. */
+export interface Trial {
+  readonly store: Store;
+  /** Gives the node its role, and resolves once the cluster has forgotten earlier freezes. */
+  prepare(): Promise<void>;
+  /** The row in which the writes of a key count. */
+  rowOf(key: string): FreezeName;
 }

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { aSample } from '../report/report-builders.ts';
-import { type EtcdReport, etcdReport } from './report.ts';
+import { type EtcdReport, etcdReport, type FreezeName } from './report.ts';
 import { etcdHeadline, etcdSection } from './text.ts';
 
 const PUBLISHED = etcdReport.parse(JSON.parse(readFileSync('bench/results/etcd.json', 'utf8')));
@@ -18,9 +18,32 @@ function reportWith(operationsPerS: number, p99Ms: number, seconds = 7): EtcdRep
   return { ...PUBLISHED, seconds, rates, greedy: [beside(p99Ms), beside(100)] };
 }
 
-it('says where Quorate loses, unless the difference is noise', () => {
-  expect(etcdHeadline(reportWith(700, 200))).toMatch(/reaches 70 % for writes\. .*worse .*beside a greedy client\.$/);
-  expect(etcdHeadline(reportWith(900, 110))).not.toMatch(/slower|beside a greedy client\./);
+it('says where Quorate loses, unless a p99 differs only by noise', () => {
+  expect(etcdHeadline(reportWith(700, 200))).toMatch(
+    /reaches 70 % to 70 % of etcd's rates.*worse .*beside a greedy client\./,
+  );
+  expect(etcdHeadline(reportWith(900, 110))).not.toMatch(/beside a greedy client\./);
+});
+
+it("says on both pages what etcd's rates are for, and has a row of linearizable writes", () => {
+  for (const text of [etcdHeadline(PUBLISHED), etcdSection(PUBLISHED, 'etcd.json')]) {
+    expect(text).toContain("etcd's rates are for linearizable requests and atomic batches");
+    expect(text).toContain('\n| linearizable writes per second |');
+  }
+});
+
+it('shows for each store and role which share of the writes fails in a freeze, and for how long', () => {
+  const round = (name: FreezeName, timeout = 0, failingMs = 0, p99Ms = 2) =>
+    ({ name, writes: 800, errors: { timeout }, failingMs, p99Ms }) as const;
+  const freezes = [
+    ...[round('default'), round('linearizableLeader', 8, 40), round('linearizableFollower', 0, 0, 13)],
+    ...[round('etcdLeader', 180, 900), round('etcdLeader', 220, 1100), round('etcdFollower')],
+  ];
+  const [headline, section] = [etcdHeadline({ ...PUBLISHED, freezes }), etcdSection({ ...PUBLISHED, freezes }, '')];
+  expect(headline).toContain('leader | none; linearizable: 1 %, for 40 (40–40) ms | 25 %, for 1,000 (900–1,100) ms |');
+  expect(headline).toContain('follower | none; linearizable: none | none |');
+  expect(headline).toMatch(/p99 is worse .*with a frozen follower/);
+  expect(section).toContain('| etcd: the leader | 25 %, for 1,000 (900–1,100) ms | 2.00 (2.00–2.00) |');
 });
 
 it('gives a latency with its range, and no ratio', () => {

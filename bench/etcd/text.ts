@@ -1,14 +1,14 @@
 /** A report of `etcd` as text: for the terminal, the README and the page of results. */
 
-import { GREEDY } from '../load/greedy.ts';
+import { BULK_KEYS, GREEDY_CONNECTIONS } from '../load/greedy.ts';
 import type { Sample } from '../report/bench-report.ts';
 import { isBusy, originText } from '../report/method.ts';
 import { failedOf } from '../report/series.ts';
 import { formatTable, markdownTable, markdownText, type Table } from '../report/table.ts';
 import { count, NOT_MEASURED, plural, rangeText, ratioText, smallPercent, supported } from '../report/units.ts';
 import { median, sum } from '../statistics.ts';
-import { failedIn, requestsIn, worstP99Ms } from './freeze.ts';
-import type { EtcdReport } from './report.ts';
+import type { Calm, EtcdReport, Freeze, FreezeName } from './report.ts';
+import { VALUE_BYTES } from './traffic.ts';
 
 /** Two identical clusters can differ by this factor. */
 const NOISE = 1.15;
@@ -33,12 +33,12 @@ function cellOf(samples: readonly Sample[], figure: 'operationsPerS' | 'p99Ms'):
   return { rounds: samples.map((one) => one[figure]), failedShare: failed / (failed + served) };
 }
 
-function p99Cell({ runs }: EtcdReport, bad: 'quorate' | 'leader' | 'follower', state: 'calm' | 'frozen'): Cell {
-  const own = runs.filter(({ setup }) => (setup.store === 'etcd' ? setup.role : setup.store) === bad);
-  const rounds = own.flatMap(({ calm, trials }) =>
-    state === 'calm' ? [calm.kinds] : trials.map(({ kinds }) => kinds),
-  );
-  return { rounds: rounds.map(worstP99Ms), failedShare: failedIn(rounds.flat()) / requestsIn(rounds.flat()) };
+function calmRow({ calm: [own, etcd] }: EtcdReport): Row {
+  const cell = (rounds: readonly Calm[]): Cell => ({
+    rounds: rounds.map(({ p99Ms }) => p99Ms),
+    failedShare: sum(rounds.map(({ failed }) => failed)) / sum(rounds.map(({ requests }) => requests)),
+  });
+  return { subject: 'when healthy', own: cell(own), etcd: cell(etcd) };
 }
 
 function greedyRow({ greedy: [own, etcd] }: EtcdReport, client: 'modest' | 'greedy', subject: string): Row {
@@ -57,31 +57,66 @@ const rateRows = ({ rates }: EtcdReport): readonly Row[] =>
     etcd: cellOf(etcd.repetitions, 'operationsPerS'),
   }));
 
-const latencyRows = (report: EtcdReport): readonly Row[] => [
-  { subject: 'when healthy', own: p99Cell(report, 'quorate', 'calm'), etcd: p99Cell(report, 'follower', 'calm') },
-  ...(['leader', 'follower'] as const).map((role) => ({
-    subject: `with a frozen ${role}`,
-    own: p99Cell(report, 'quorate', 'frozen'),
-    etcd: p99Cell(report, role, 'frozen'),
-  })),
-  greedyRow(report, 'modest', 'beside a greedy client'),
-];
+const modestRow = (report: EtcdReport): Row => greedyRow(report, 'modest', 'beside a greedy client');
+
+const roundsOf = ({ freezes }: EtcdReport, name: FreezeName) => freezes.filter((one) => one.name === name);
+
+const failedShareOf = (rounds: readonly Freeze[]): number =>
+  sum(rounds.flatMap(({ errors }) => Object.values(errors))) / (sum(rounds.map(({ writes }) => writes)) || 1);
+
+const p99sOf = (rounds: readonly Freeze[]): readonly number[] => rounds.flatMap(({ p99Ms }) => p99Ms ?? []);
 
 const withRange = (rounds: readonly number[]): string => `${supported(median(rounds), rounds)} (${rangeText(rounds)})`;
 
-function mainTable(report: EtcdReport): Table {
+/** `freezeRows` stand among the latencies. */
+function mainTable(report: EtcdReport, freezeRows: Table['rows'] = []): Table {
   const text = ({ rounds, failedShare }: Cell): string =>
     `${withRange(rounds)}${failedShare > 0 ? `; ${smallPercent(failedShare)} fail` : ''}`;
-  const rates = [...rateRows(report), greedyRow(report, 'greedy', 'requests of that greedy client')].map(
-    ({ subject, own, etcd }) => [`${subject} per second`, text(own), text(etcd)],
-  );
-  const latencies = latencyRows(report).map(({ subject, own, etcd }) => [
-    `p99 in ms ${subject}`,
-    text(own),
-    text(etcd),
-  ]);
-  return { rows: [['', 'Quorate', 'etcd'], ...rates.slice(0, -1), ...latencies, ...rates.slice(-1)] };
+  const rate = ({ subject, own, etcd }: Row) => [`${subject} per second`, text(own), text(etcd)];
+  const latency = ({ subject, own, etcd }: Row) => [`p99 in ms ${subject}`, text(own), text(etcd)];
+  const rows = [
+    ['', 'Quorate', 'etcd'],
+    ...rateRows(report).map(rate),
+    latency(calmRow(report)),
+    ...freezeRows,
+    latency(modestRow(report)),
+    rate(greedyRow(report, 'greedy', 'its batches')),
+  ];
+  return { rows };
 }
+
+/** The share of the writes that fail, and for how long they do. */
+function failuresText(report: EtcdReport, name: FreezeName): string {
+  const rounds = roundsOf(report, name);
+  const [share, spans] = [failedShareOf(rounds), rounds.map(({ failingMs }) => failingMs)];
+  return share === 0 ? 'none' : `${smallPercent(share)}, for ${withRange(spans)} ms`;
+}
+
+const shortFreezeRows = (report: EtcdReport): Table['rows'] =>
+  (['Leader', 'Follower'] as const).map((role) => [
+    `failing writes, frozen ${role.toLowerCase()}`,
+    `${failuresText(report, 'default')}; linearizable: ${failuresText(report, `linearizable${role}`)}`,
+    failuresText(report, `etcd${role}`),
+  ]);
+
+const FROZEN_NODES: readonly (readonly [FreezeName, string])[] = [
+  ['default', 'Quorate, default bucket: any node'],
+  ['linearizableLeader', "Quorate, linearizable bucket: the key's leader"],
+  ['etcdLeader', 'etcd: the leader'],
+  ['linearizableFollower', "Quorate, linearizable bucket: a key's follower"],
+  ['etcdFollower', 'etcd: a follower'],
+];
+
+function freezeTable(report: EtcdReport): Table {
+  const rows = FROZEN_NODES.map(([name, title]) => {
+    const p99s = p99sOf(roundsOf(report, name));
+    return [title, failuresText(report, name), p99s.length > 0 ? withRange(p99s) : NOT_MEASURED];
+  });
+  return { rows: [['frozen node', 'writes that fail', 'p99 in ms of the other writes'], ...rows] };
+}
+
+const freezeText = ({ deadlineMs, freezeS }: EtcdReport): string =>
+  `In a freeze of ${freezeS} s, a write fails if it gets an error or takes over ${count(deadlineMs)} ms.`;
 
 /** The ratios of the rates, and the processor time of an operation, which shows whether the generator was fair. */
 function costTable({ rates }: EtcdReport): Table {
@@ -96,19 +131,20 @@ function costTable({ rates }: EtcdReport): Table {
   return { rows: [['', ...titles], ...rows] };
 }
 
-/** Names each row in which Quorate's median is worse by more than the noise. */
-function lossesText(report: EtcdReport): string {
-  const quotient = ({ own, etcd }: Row): number => median(own.rounds) / median(etcd.rounds);
-  const list = (parts: readonly string[]): string => new Intl.ListFormat('en-GB').format(parts);
-  const rates = rateRows(report)
-    .filter((row) => quotient(row) < 1 / NOISE)
-    .map((row) => `${supported(100 * quotient(row))} % for ${row.subject}`);
-  const latencies = latencyRows(report).flatMap((row) => (quotient(row) > NOISE ? row.subject : []));
-  const sentences = [
-    ...(rates.length > 0 ? [`**Quorate is slower than etcd.** Of etcd's rate, it reaches ${list(rates)}.`] : []),
-    ...(latencies.length > 0 ? [`Quorate's p99 is worse than etcd's ${list(latencies)}.`] : []),
+/** Gives the range of Quorate's share of the rates, and names each p99 that is worse by more than the noise. */
+function verdictText(report: EtcdReport): string {
+  const quotient = (own: readonly number[], etcd: readonly number[]): number => median(own) / median(etcd);
+  const shares = rateRows(report).map(({ own, etcd }) => 100 * quotient(own.rounds, etcd.rounds));
+  const isWorse = (name: FreezeName): boolean =>
+    quotient(p99sOf(roundsOf(report, name)), p99sOf(roundsOf(report, 'etcdFollower'))) > NOISE;
+  const whenSlower = ({ subject, own, etcd }: Row) => (quotient(own.rounds, etcd.rounds) > NOISE ? [subject] : []);
+  const worse = [
+    ...whenSlower(calmRow(report)),
+    ...(isWorse('default') || isWorse('linearizableFollower') ? ['with a frozen follower'] : []),
+    ...whenSlower(modestRow(report)),
   ];
-  return sentences.join(' ') || 'In no row is Quorate more than 15 % behind etcd.';
+  const rates = `**Quorate reaches ${supported(Math.min(...shares))} % to ${supported(Math.max(...shares))} % of etcd's rates.**`;
+  return worse.length === 0 ? rates : `${rates} Its p99 is worse ${new Intl.ListFormat('en-GB').format(worse)}.`;
 }
 
 function warningsOf({ machine, seconds, greedy }: EtcdReport): readonly string[] {
@@ -122,44 +158,48 @@ function warningsOf({ machine, seconds, greedy }: EtcdReport): readonly string[]
 const roundsText = ({ greedy, seconds }: EtcdReport): string =>
   `Medians (and ranges) of ${plural(greedy[0].length, 'round')} of ${seconds} s:`;
 
-const etcdVersion = ({ runs }: EtcdReport): string => `${runs.find(({ setup }) => setup.store === 'etcd')?.version}`;
+const PROMISES =
+  "etcd's rates are for linearizable requests and atomic batches; Quorate's are for a default bucket, unless marked.";
 
 /** For the terminal. */
 export const etcdSummary = (report: EtcdReport): string =>
   [
-    `etcd ${etcdVersion(report)}. ${roundsText(report)}`,
+    `etcd ${report.etcdVersion}. ${PROMISES}\n${roundsText(report)}`,
     ...[mainTable(report), costTable(report)].map(formatTable),
+    freezeText(report),
+    formatTable(freezeTable(report)),
   ].join('\n');
 
 /** For the README. */
 export function etcdHeadline(report: EtcdReport): string {
-  const stores = `Three nodes of Quorate and three of etcd ${markdownText(etcdVersion(report))}`;
+  const stores = `Three nodes of Quorate and three of etcd ${markdownText(report.etcdVersion)}`;
   const cores = plural(report.machine.cores, 'core');
   return [
-    `${stores} share ${cores} with their clients, and use majorities. ${roundsText(report)}`,
-    markdownTable(mainTable(report)),
+    `${stores} share ${cores} with their clients, and use majorities. ${PROMISES} ${roundsText(report)}`,
+    markdownTable(mainTable(report, shortFreezeRows(report))),
     ...warningsOf(report),
-    lossesText(report),
+    `${verdictText(report)} ${freezeText(report)}`,
   ].join('\n\n');
 }
 
 /** For the page of results. `link` is the path of the report, relative to the page. */
 export function etcdSection(report: EtcdReport, link: string): string {
-  const { rates, greedyKind, ratePerS } = report;
-  const { title, connections } = GREEDY[greedyKind];
+  const { rates, ratePerS } = report;
   const loops = rates.map(([one]) => `${count(one.connections)} for ${one.workload}`);
   const notes = [
-    `Closed loops on ${plural(rates[0]?.[0].keys ?? 0, 'key')}. Concurrent requests: ${loops.join(', ')}.`,
+    `Closed loops on ${plural(rates[0]?.[0].keys ?? 0, 'key')} with values of ${VALUE_BYTES} bytes. Concurrent requests: ${loops.join(', ')}.`,
     `When healthy and with a frozen node, the store gets ${count(ratePerS)} requests a second.`,
-    `The greedy client sends ${title}, ${count(connections)} at a time. Its failures include 429s.`,
-    `etcd has version ${etcdVersion(report)}.`,
+    `The greedy client sends batches of ${count(BULK_KEYS)} puts, ${GREEDY_CONNECTIONS} at a time. Its failures include 429s.`,
+    `etcd has version ${report.etcdVersion}.`,
     `The [report](${link}) of ${originText(report)}.`,
   ];
   return [
-    roundsText(report),
+    `${PROMISES} ${roundsText(report)}`,
     markdownTable(mainTable(report)),
     ...warningsOf(report),
     markdownTable(costTable(report)),
+    `${freezeText(report)} The time runs from the start of the first such write to the start of the last.`,
+    markdownTable(freezeTable(report)),
     notes.map((note) => `- ${markdownText(note)}`).join('\n'),
   ].join('\n\n');
 }

@@ -1,24 +1,20 @@
 /** The requests that clients send to a healthy cluster, and while a node is frozen. */
+import { randomInt } from 'node:crypto';
+import { setTimeout as pause } from 'node:timers/promises';
 import { type Client, clientOf } from '../load/client.ts';
-import { fill } from '../load/fill.ts';
-import { openLoop } from '../load/loops.ts';
-import { TIMEOUT_MS } from '../load/measure.ts';
-import { GET, type Mix, operationSource, PUT } from '../load/operations.ts';
+import { keyName } from '../load/operations.ts';
 import { type Failure, randomValues, type Store, wayOf } from '../stores/store.ts';
 
-export const KEYS = 2000;
 export const VALUE_BYTES = 100;
-/** For each kind. Further requests wait, which counts for their latency. */
-const IN_FLIGHT_MAX = 2048;
 
 /** One kind of request. Any number of them may run concurrently. */
 export interface RequestKind extends Pick<Client, 'run' | 'close'> {
-  readonly name: string;
-  readonly mix: Mix;
+  readonly operation: 'update' | 'read';
 }
 
 export interface Outcome {
-  readonly kind: string;
+  readonly kind: RequestKind;
+  readonly key: string;
   /** When the request was due, on the scale of `performance.now()`. */
   readonly dueMs: number;
   /** From then until its response or failure. */
@@ -26,31 +22,30 @@ export interface Outcome {
   readonly failure: Failure | undefined;
 }
 
-/** Writes each key once, so that a read that finds nothing is an error. */
-export const fillKeys = (store: Store, addresses: readonly string[]): Promise<unknown> =>
-  fill({ store, addresses, connections: 32, keys: KEYS, valueBytes: VALUE_BYTES });
-
-/** Writes and reads with the store's default consistency. */
-export function putAndGet(store: Store, addresses: readonly string[], prefix = ''): [RequestKind, RequestKind] {
-  return [pooled(`${prefix}PUT`, PUT, store, addresses), pooled(`${prefix}GET`, GET, store, addresses)];
-}
+/** Writes and reads with majorities, which their clients give up after `timeoutMs`. */
+export const putAndGet = (store: Store, addresses: readonly string[], timeoutMs: number): readonly RequestKind[] =>
+  (['update', 'read'] as const).map((operation) => pooled(operation, store, addresses, timeoutMs));
 
 /**
  * Takes the addresses in turn, and opens another connection whenever all are busy. With a fixed number of connections,
  * a few requests that hang would block those that the store could serve.
  */
-function pooled(name: string, mix: Mix, store: Store, addresses: readonly string[]): RequestKind {
+function pooled(
+  operation: RequestKind['operation'],
+  store: Store,
+  addresses: readonly string[],
+  timeoutMs: number,
+): RequestKind {
   const [read, write] = [wayOf(store.reads, 'quorum'), wayOf(store.writes, 'quorum')];
-  const session = { read, write, nextValue: randomValues(VALUE_BYTES), timeoutMs: TIMEOUT_MS };
+  const session = { read, write, nextValue: randomValues(VALUE_BYTES), timeoutMs };
   const idle = addresses.map((): Client[] => []);
   let sent = 0;
   return {
-    name,
-    mix,
-    async run(operation) {
+    operation,
+    async run(request) {
       const turn = sent++ % addresses.length;
       const client = idle[turn]?.pop() ?? clientOf({ store, addresses, session }, turn);
-      const failure = await client.run(operation);
+      const failure = await client.run(request);
       idle[turn]?.push(client);
       return failure;
     },
@@ -60,33 +55,31 @@ function pooled(name: string, mix: Mix, store: Store, addresses: readonly string
   };
 }
 
-const sourceOf = ({ mix }: RequestKind) => operationSource(mix, 'uniform', KEYS, Math.random);
-
-/** Sends the kinds in turn, in an open loop from now on. Resolves once all requests have ended, and closes the kinds. */
+/**
+ * Sends the kinds in turn to random keys, at a fixed rate from now on, however many are in flight. Resolves once all
+ * requests have ended, and closes the kinds.
+ */
 export async function sendTraffic(
   kinds: readonly RequestKind[],
+  keys: number,
   ratePerS: number,
   seconds: number,
 ): Promise<readonly Outcome[]> {
-  const outcomes: Outcome[] = [];
-  const nowMs = performance.now();
-  const send = async (kind: RequestKind, turn: number): Promise<void> => {
-    const record = (dueMs: number, latencyMs: number, failure?: Failure): void =>
-      void outcomes.push({ kind: kind.name, dueMs, latencyMs, failure });
-    const recorder = {
-      succeeded: (latencyMs: number, _: unknown, dueMs: number) => record(dueMs, latencyMs),
-      failed: (failure: Failure, dueMs: number) => record(dueMs, performance.now() - dueMs, failure),
-    };
-    const delayMs = (1000 * turn) / ratePerS;
-    const schedule = {
-      startMs: nowMs + delayMs,
-      lengthMs: 1000 * seconds - delayMs,
-      ratePerS: ratePerS / kinds.length,
-    };
-    const slots = new Array<RequestKind>(IN_FLIGHT_MAX).fill(kind);
-    await openLoop(slots, sourceOf(kind), recorder, schedule, TIMEOUT_MS);
-    kind.close();
+  const send = async (kind: RequestKind, dueMs: number): Promise<Outcome> => {
+    const key = keyName(randomInt(keys));
+    const failure = await kind.run({ kind: kind.operation, key });
+    return { kind, key, dueMs, latencyMs: performance.now() - dueMs, failure };
   };
-  await Promise.all(kinds.map(send));
+  const startMs = performance.now();
+  const sent: Promise<Outcome>[] = [];
+  while (sent.length < ratePerS * seconds) {
+    for (const kind of kinds) {
+      const dueMs = startMs + (1000 * sent.length) / ratePerS;
+      while (performance.now() < dueMs) await pause(1);
+      sent.push(send(kind, dueMs));
+    }
+  }
+  const outcomes = await Promise.all(sent);
+  for (const kind of kinds) kind.close();
   return outcomes;
 }

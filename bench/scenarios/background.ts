@@ -2,13 +2,13 @@
 import { once } from 'node:events';
 import { get } from 'node:http';
 import { type MessagePort, parentPort, Worker, workerData } from 'node:worker_threads';
-import { type GreedyKind, type GreedyOptions, greedyLoad } from '../load/greedy.ts';
+import { type GreedyOptions, greedyLoad } from '../load/greedy.ts';
 import { generatorOf } from '../load/measure.ts';
 import type { Sample } from '../report/bench-report.ts';
 import { ETCD } from '../stores/etcd.ts';
 import { quorate } from '../stores/quorate.ts';
 
-type Greedy = GreedyOptions & { readonly kind: GreedyKind; readonly isEtcd: boolean };
+type Greedy = GreedyOptions & { readonly isEtcd: boolean };
 type Job = { readonly greedy?: Greedy; readonly feeds?: readonly string[] };
 
 const start = (job: Job): Worker => new Worker(new URL(import.meta.url), { workerData: job });
@@ -32,8 +32,8 @@ export async function whileGreedy(greedy: Greedy, work: () => Promise<void>): Pr
   }
 }
 
-async function sendUntilStopped({ kind, isEtcd, ...options }: Greedy, parent: MessagePort): Promise<Sample> {
-  const generator = generatorOf(greedyLoad(kind, isEtcd ? ETCD : quorate(3), options));
+async function sendUntilStopped({ isEtcd, ...options }: Greedy, parent: MessagePort): Promise<Sample> {
+  const generator = generatorOf(greedyLoad(isEtcd ? ETCD : quorate(3), options));
   const stop = new AbortController();
   parent.once('message', () => stop.abort());
   await generator.run({ requests: 0 });

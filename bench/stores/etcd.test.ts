@@ -38,9 +38,9 @@ it.each([
   ['update', 'quorum', PUT, KEY + VALUE],
   ['read', 'quorum', RANGE, KEY],
   ['read', 'one', RANGE, `${KEY}3801`],
-  ['scan', 'quorum', RANGE, `${KEY}1207${hex('bench/\xff')}18e807`],
+  ['scan', 'quorum', RANGE, `${KEY}120b${hex('bench/key-2')}18e807`],
 ] as const)('sends a single %s, with reads of %s', async (kind, strength, path, message) => {
-  const found = await run(ETCD, { kind, key, limit: 1000 }, [FOUND], strength);
+  const found = await run(ETCD, { kind, key, end: 'key-2', limit: 1000 }, [FOUND], strength);
   expect(found).toEqual({ failure: undefined, calls: [[path, message]] });
 });
 
@@ -57,7 +57,7 @@ it.each([
   ['read-modify-write', [FOUND, HEADER], 'conflict'],
   ['read-modify-write', [FOUND, 14], 'grpc-status 14'],
 ] as const)('fails a %s that gets %j with %s', async (kind, responses, failure) => {
-  expect((await run(ETCD, { kind, key }, [...responses])).failure).toBe(failure);
+  expect((await run(ETCD, { kind, key, end: 'key-2' }, [...responses])).failure).toBe(failure);
 });
 
 it.each([

@@ -40,7 +40,6 @@ export const ETCD: Store = {
   ],
   writes: [{ label: 'put', parameter: '', strength: 'quorum' }],
   dialect: undefined,
-  hasScans: true,
   open: (address, options) => openSession(address, options, (caller, operation) => run(caller, operation, options)),
   versionOf: async (address) => Version.parse(await requestJson(`${address}/version`)).etcdserver,
   // It does not tell, and can be told otherwise (--unsafe-no-fsync).
@@ -82,14 +81,14 @@ async function openSession(
 }
 
 /** Read-modify-write is a transaction that compares the key's revision with the one that was read. */
-async function run(caller: GrpcCaller, { kind, key, limit = 1 }: Operation, { read, nextValue }: SessionOptions) {
+async function run(caller: GrpcCaller, operation: Operation, { read, nextValue }: SessionOptions) {
+  const { kind, key } = operation;
   if (kind === 'delete') throw new Error('this store cannot delete');
   if (kind === 'update' || kind === 'insert') {
     const response = await caller.call(KV.put, putOf(key, nextValue()));
     return typeof response === 'string' ? response : undefined;
   }
-  const extent = kind === 'scan' ? bytesField(RANGE.rangeEnd, `${PREFIX}\xff`) + integerField(RANGE.limit, limit) : '';
-  const range = await caller.call(KV.range, rangeOf(key, read) + extent);
+  const range = await caller.call(KV.range, kind === 'scan' ? scanOf(operation, read) : rangeOf(key, read));
   if (typeof range === 'string') return range;
   const revision = fieldAt(range, RANGE_RESPONSE.kvs, KEY_VALUE.modRevision);
   if (revision === undefined) return NOT_FOUND;
@@ -100,6 +99,12 @@ async function run(caller: GrpcCaller, { kind, key, limit = 1 }: Operation, { re
 }
 
 const rangeOf = (key: string, { parameter }: Way): string => bytesField(RANGE.key, PREFIX + key) + parameter;
+
+/** The message of a scan. It needs an end, because etcd counts all keys of a range, whatever the limit. */
+export function scanOf({ key, end, limit = 1 }: Operation, read: Way): string {
+  if (end === undefined) throw new Error('a scan of etcd needs an end');
+  return rangeOf(key, read) + bytesField(RANGE.rangeEnd, PREFIX + end) + integerField(RANGE.limit, limit);
+}
 
 const putOf = (key: string, { bytes }: Value): string =>
   bytesField(PUT.key, PREFIX + key) + bytesField(PUT.value, bytes.toString('latin1'));

@@ -51,12 +51,12 @@ export async function openHttpSession(
 /** Of an operation that is a single request. */
 export function requestOf(
   dialect: HttpDialect,
-  { kind, key, ttlS, limit = 1 }: Operation,
+  { kind, key, ttlS, limit = 1, end }: Operation,
   { read, write, nextValue }: SessionOptions,
 ): readonly [Step, HttpRequest] {
   if (kind === 'read') return ['read', dialect.read(key, read)];
   if (kind === 'update' || kind === 'insert') return ['write', dialect.write(key, nextValue(), write, ttlS)];
-  const request = kind === 'scan' ? dialect.scan?.(key, limit, read) : dialect.delete?.(key, write);
+  const request = kind === 'scan' ? dialect.scan?.(key, limit, read, end) : dialect.delete?.(key, write);
   if (request === undefined) throw new Error(`this store cannot ${kind}`);
   return [kind === 'scan' ? kind : 'write', request];
 }

@@ -20,9 +20,9 @@ function dialectOf(bucket: string): HttpDialect {
       return { method: 'PUT', path: ttlS === undefined ? path : `${path}&ttl=${ttlS}s`, body: bytes };
     },
     delete: (key, way) => ({ method: 'DELETE', path: pathOf(key, way) }),
-    scan: (key, limit, { parameter }) => ({
+    scan: (key, limit, { parameter }, end) => ({
       method: 'GET',
-      path: `/v1/kv/${bucket}?start=${key}&limit=${limit}&values=true&${parameter}`,
+      path: `/v1/kv/${bucket}?start=${key}${end === undefined ? '' : `&end=${end}`}&limit=${limit}&values=true&${parameter}`,
     }),
     readBeforeWrite: (key, way) => dialect.read(key, way),
     writeAfter(key, value, way, { head }) {

@@ -12,8 +12,6 @@ export interface Store {
   readonly writes: readonly Way[];
   /** Undefined where the store is not asked over HTTP/1.1. */
   readonly dialect: HttpDialect | undefined;
-  /** Its sessions can scan, although it has no dialect. */
-  readonly hasScans?: true;
   /** Quorate's bucket. */
   readonly bucket?: string;
   /**
@@ -62,8 +60,8 @@ export interface HttpDialect {
   /** `ttlS` and {@link delete}: of stores that churn is measured with. */
   write(key: string, value: Value, way: Way, ttlS?: number): HttpRequest;
   delete?(key: string, way: Way): HttpRequest;
-  /** Reads `limit` keys with their values, in order, from `key` on. */
-  scan?(key: string, limit: number, way: Way): HttpRequest;
+  /** Reads `limit` keys with their values, in order, from `key` on. In a timeline, the last with the prefix `key`. */
+  scan?(key: string, limit: number, way: Way, end?: string): HttpRequest;
   /** A read whose answer tells what {@link writeAfter} needs. */
   readBeforeWrite(key: string, way: Way): HttpRequest;
   /**
@@ -130,6 +128,8 @@ export interface Operation {
   readonly ttlS?: number | undefined;
   /** Of a scan: the number of keys. */
   readonly limit?: number | undefined;
+  /** Of a scan: it reads only keys before this one. */
+  readonly end?: string | undefined;
 }
 
 /** One connection to one member: one operation at a time. */

@@ -1,11 +1,26 @@
-/** The benchmark's requests to three real members of etcd. */
+/** The benchmark's requests to a real etcd. */
 import { spawnSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import { requestJson } from '../../../bench/cluster/request.ts';
 import { DEFAULT_LOAD } from '../../../bench/command/options.ts';
 import { Runner } from '../../../bench/command/runner.ts';
+import { ownTarget } from '../../../bench/command/target.ts';
 import { openEtcd } from '../../../bench/etcd/etcd-subject.ts';
-import { ETCD, openTransactions } from '../../../bench/stores/etcd.ts';
-import { randomValues, type SessionOptions, type Store, wayOf } from '../../../bench/stores/store.ts';
+import { listingsOf } from '../../../bench/etcd/listings.ts';
+import { keyName } from '../../../bench/load/operations.ts';
+import { ETCD, openTransactions, scanOf } from '../../../bench/stores/etcd.ts';
+import { connectGrpc } from '../../../bench/stores/grpc.ts';
+import { requestOf } from '../../../bench/stores/http.ts';
+import { fieldAt, fieldsOf } from '../../../bench/stores/protobuf.ts';
+import {
+  newValue,
+  type Operation,
+  randomValues,
+  type SessionOptions,
+  type Store,
+  wayOf,
+} from '../../../bench/stores/store.ts';
 
 const hasEtcd = spawnSync('etcd', ['--version']).status === 0;
 
@@ -18,7 +33,36 @@ const optionsFor = ({ reads, writes }: Store, nextValue = randomValues(10)): Ses
 
 function withEtcd(use: (address: string, runner: Runner) => Promise<void>): Promise<void> {
   const runner = new Runner(DEFAULT_LOAD, () => {});
-  return runner.scope(async () => use((await (await openEtcd(runner, 'etcd'))('leader')).addresses()[0] ?? '', runner));
+  return runner.scope(async () => use((await openEtcd(runner, 'etcd')).addresses()[0] ?? '', runner));
+}
+
+/** Gives each key a value that names it. */
+async function writeKeys(store: Store, address: string, keys: readonly string[]): Promise<void> {
+  const values = keys.map((key) => newValue(Buffer.from(`value of ${key}`)));
+  const session = await store.open(
+    address,
+    optionsFor(store, () => values.shift() ?? expect.fail('no value is left')),
+  );
+  for (const key of keys) expect(await session.run({ kind: 'update', key })).toBeUndefined();
+  session.close();
+}
+
+async function listEtcd(address: string, scan: Operation) {
+  const caller = await connectGrpc(address, 20_000);
+  const response = await caller
+    .call('/etcdserverpb.KV/Range', scanOf(scan, optionsFor(ETCD).read))
+    .finally(caller.close);
+  if (typeof response === 'string') throw new Error(response);
+  // The fields `kvs`, their `value`, and `count`: how many keys etcd has walked over.
+  return { values: fieldsOf(response, 2).map((pair) => `${fieldAt(pair, 5)}`), count: fieldAt(response, 4)?.[0] };
+}
+
+const Page = z.object({ items: z.array(z.object({ siblings: z.array(z.object({ value: z.string() })) })) });
+
+async function listQuorate(store: Store, address: string, scan: Operation) {
+  const [, { path }] = requestOf(store.dialect ?? expect.fail('no dialect'), scan, optionsFor(store));
+  const { items } = Page.parse(await requestJson(address + path));
+  return items.flatMap(({ siblings }) => siblings.map(({ value }) => value));
 }
 
 describe.runIf(hasEtcd)('etcd', () => {
@@ -31,5 +75,24 @@ describe.runIf(hasEtcd)('etcd', () => {
       session.close();
       // 3 is INVALID_ARGUMENT.
       expect(failures).toEqual(['grpc-status 3', undefined, 'grpc-status 3', undefined]);
+    }));
+
+  it('and Quorate return the same 50 values for a listing, and their range holds no others', () =>
+    withEtcd(async (address, runner) => {
+      const { store, cluster } = await runner.open(ownTarget({ nodes: 1 }));
+      const keys = Array.from({ length: 120 }, (_, i) => keyName(i));
+      await Promise.all([writeKeys(ETCD, address, keys), writeKeys(store, cluster.url('n1'), keys)]);
+      for (const scan of [0, 33, 69, 70, 119].map(listingsOf(keys.length))) {
+        const values = keys
+          .filter((key) => key >= scan.key)
+          .sort()
+          .slice(0, 50)
+          .map((key) => `value of ${key}`);
+        expect(values).toHaveLength(50);
+        for (const one of [scan, { ...scan, limit: 1000 }]) {
+          expect(await listEtcd(address, one)).toEqual({ values, count: 50 });
+          expect(await listQuorate(store, cluster.url('n1'), one)).toEqual(values);
+        }
+      }
     }));
 });
