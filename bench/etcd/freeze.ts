@@ -46,10 +46,11 @@ async function measureCalm(subject: Subject, keys: number, seconds: number): Pro
   const { store, linearizable, healthy, info } = subject;
   const kinds = [...new Set([store, linearizable])].flatMap((one) => putAndGet(one, healthy, TIMEOUT_MS));
   const outcomes = await afterLeadIn(kinds, keys, seconds, () => {});
-  const failed = outcomes.filter(({ failure }) => failure !== undefined).length;
-  expectValid([{ name: `${info.name}, without a fault`, requests: outcomes.length, failed }]);
+  const failures = outcomes.flatMap(({ failure }) => failure ?? []);
+  const tally = { requests: outcomes.length, failed: failures.length };
+  expectValid([{ name: `${info.name}, without a fault (${[...new Set(failures)].join(', ')})`, ...tally }]);
   const p99Ms = Math.max(...kinds.map((kind) => p99MsOf(outcomes.filter((one) => one.kind === kind)) ?? 0));
-  return { requests: outcomes.length, failed, p99Ms };
+  return { ...tally, p99Ms };
 }
 
 /** The freeze lasts until the last request has ended, so that its end rescues none. */

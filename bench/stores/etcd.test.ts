@@ -2,7 +2,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { inBatches } from './batches.ts';
 import { ETCD } from './etcd.ts';
-import { newValue, type Operation, type Store, type Way, wayOf } from './store.ts';
+import { newValue, type Operation, type Store, wayOf } from './store.ts';
 import { testGrpcServer } from './test-grpc-server.ts';
 
 const hex = (text: string): string => Buffer.from(text, 'latin1').toString('hex');
@@ -10,20 +10,14 @@ const keyField = (key: string): string => `0a0b${hex(`bench/${key}`)}`;
 const KEY = keyField('key-1');
 const VALUE = `1203${hex('bar')}`;
 const HEADER = '0a021809';
-/** One pair, whose `mod_revision` is 2^62 + 1. */
-const REVISION = '818080808080808040';
-const FOUND = `${HEADER}120a18${REVISION}2001`;
+/** One pair, and their count. */
+const FOUND = `${HEADER}120218072001`;
 const [RANGE, PUT, TXN] = ['Range', 'Put', 'Txn'].map((method) => `/etcdserverpb.KV/${method}`);
 
-async function run(
-  store: Store,
-  operation: Operation,
-  responses: (string | number)[],
-  read: Way['strength'] = 'quorum',
-) {
+async function run(store: Store, operation: Operation, responses: (string | number)[]) {
   const { address, calls } = await testGrpcServer(() => responses.shift());
   const session = await store.open(address, {
-    read: wayOf(store.reads, read),
+    read: wayOf(store.reads, 'quorum'),
     write: wayOf(store.writes, 'quorum'),
     nextValue: () => newValue(Buffer.from('bar')),
     timeoutMs: 20_000,
@@ -35,33 +29,24 @@ async function run(
 const key = 'key-1';
 
 it.each([
-  ['update', 'quorum', PUT, KEY + VALUE],
-  ['read', 'quorum', RANGE, KEY],
-  ['read', 'one', RANGE, `${KEY}3801`],
-  ['scan', 'quorum', RANGE, `${KEY}120b${hex('bench/key-2')}18e807`],
-] as const)('sends a single %s, with reads of %s', async (kind, strength, path, message) => {
-  const found = await run(ETCD, { kind, key, end: 'key-2', limit: 1000 }, [FOUND], strength);
+  ['update', PUT, KEY + VALUE],
+  ['read', RANGE, KEY],
+  ['scan', RANGE, `${KEY}120b${hex('bench/key-2')}18e807`],
+] as const)('sends a single %s', async (kind, path, message) => {
+  const found = await run(ETCD, { kind, key, end: 'key-2', limit: 1000 }, [FOUND]);
   expect(found).toEqual({ failure: undefined, calls: [[path, message]] });
-});
-
-it('writes after a read by a transaction on the revision that was seen', async () => {
-  const { failure, calls } = await run(ETCD, { kind: 'read-modify-write', key }, [FOUND, `${HEADER}1001`]);
-  const compare = `0a1910021a0b${hex('bench/key-1')}30${REVISION}`;
-  expect([failure, calls[1]]).toEqual([undefined, [TXN, `${compare}12141212${KEY}${VALUE}`]]);
 });
 
 it.each([
   ['read', [HEADER], 'not-found'],
   ['scan', [HEADER], 'not-found'],
   ['update', [14], 'grpc-status 14'],
-  ['read-modify-write', [FOUND, HEADER], 'conflict'],
-  ['read-modify-write', [FOUND, 14], 'grpc-status 14'],
 ] as const)('fails a %s that gets %j with %s', async (kind, responses, failure) => {
   expect((await run(ETCD, { kind, key, end: 'key-2' }, [...responses])).failure).toBe(failure);
 });
 
 it.each([
-  ['read', (one: string) => `120f0a0d${keyField(one)}`, `1a140a12${FOUND}`, `1a060a04${HEADER}`],
+  ['read', (one: string) => `120f0a0d${keyField(one)}`, `1a0c0a0a${FOUND}`, `1a060a04${HEADER}`],
   ['update', (one: string) => `12141212${keyField(one)}${VALUE}`, `1a061204${HEADER}`, ''],
 ] as const)(
   'sends a batch to %s as a transaction, in which every key must succeed',

@@ -4,7 +4,6 @@ import { requestJson } from '../cluster/request.ts';
 import { connectGrpc, type GrpcCaller } from './grpc.ts';
 import { bytesField, fieldAt, fieldsOf, integerField } from './protobuf.ts';
 import {
-  CONFLICT,
   type Failure,
   ITEM_FAILED,
   NOT_FOUND,
@@ -13,31 +12,23 @@ import {
   type SessionOptions,
   type Store,
   type Value,
-  type Way,
 } from './store.ts';
 
 const KV = { range: '/etcdserverpb.KV/Range', put: '/etcdserverpb.KV/Put', txn: '/etcdserverpb.KV/Txn' };
-const RANGE = { key: 1, rangeEnd: 2, limit: 3, serializable: 7 };
+const RANGE = { key: 1, rangeEnd: 2, limit: 3 };
 const RANGE_RESPONSE = { kvs: 2 };
-const KEY_VALUE = { modRevision: 3 };
 const PUT = { key: 1, value: 2 };
-const TXN = { compare: 1, success: 2 };
-const TXN_RESPONSE = { succeeded: 2, responses: 3 };
+const TXN = { success: 2 };
+const TXN_RESPONSE = { responses: 3 };
 /** Both `RequestOp` and `ResponseOp`. */
 const OP = { range: 1, put: 2 };
-/** The default result of a comparison is "equal". */
-const COMPARE = { target: 2, key: 3, modRevision: 6 };
-const TARGET_MOD = 2;
 
 /** Keeps the benchmark's keys apart from whatever else the store has. */
 const PREFIX = 'bench/';
 
 export const ETCD: Store = {
   name: 'etcd',
-  reads: [
-    { label: 'linearizable range', parameter: '', strength: 'quorum' },
-    { label: 'serializable range', parameter: integerField(RANGE.serializable, 1), strength: 'one' },
-  ],
+  reads: [{ label: 'linearizable range', parameter: '', strength: 'quorum' }],
   writes: [{ label: 'put', parameter: '', strength: 'quorum' }],
   dialect: undefined,
   open: (address, options) => openSession(address, options, (caller, operation) => run(caller, operation, options)),
@@ -51,11 +42,11 @@ export const ETCD: Store = {
  * a key twice, or has more operations than its `--max-txn-ops`.
  */
 export function openTransactions(address: string, options: SessionOptions, keysOf: (key: string) => readonly string[]) {
-  const { read, nextValue } = options;
+  const { nextValue } = options;
   return openSession(address, options, async (caller, { kind, key }) => {
     const isRead = kind === 'read';
     const operations = keysOf(key).map((one) =>
-      onSuccess(isRead ? OP.range : OP.put, isRead ? rangeOf(one, read) : putOf(one, nextValue())),
+      onSuccess(isRead ? OP.range : OP.put, isRead ? rangeOf(one) : putOf(one, nextValue())),
     );
     const response = await caller.call(KV.txn, operations.join(''));
     if (typeof response === 'string') return response;
@@ -80,40 +71,29 @@ async function openSession(
   };
 }
 
-/** Read-modify-write is a transaction that compares the key's revision with the one that was read. */
-async function run(caller: GrpcCaller, operation: Operation, { read, nextValue }: SessionOptions) {
+async function run(caller: GrpcCaller, operation: Operation, { nextValue }: SessionOptions) {
   const { kind, key } = operation;
-  if (kind === 'delete') throw new Error('this store cannot delete');
   if (kind === 'update' || kind === 'insert') {
     const response = await caller.call(KV.put, putOf(key, nextValue()));
     return typeof response === 'string' ? response : undefined;
   }
-  const range = await caller.call(KV.range, kind === 'scan' ? scanOf(operation, read) : rangeOf(key, read));
+  if (kind !== 'read' && kind !== 'scan') throw new Error(`this store cannot ${kind}`);
+  const range = await caller.call(KV.range, kind === 'scan' ? scanOf(operation) : rangeOf(key));
   if (typeof range === 'string') return range;
-  const revision = fieldAt(range, RANGE_RESPONSE.kvs, KEY_VALUE.modRevision);
-  if (revision === undefined) return NOT_FOUND;
-  if (kind !== 'read-modify-write') return undefined;
-  const response = await caller.call(KV.txn, ifUnchanged(key, revision) + onSuccess(OP.put, putOf(key, nextValue())));
-  if (typeof response === 'string') return response;
-  return fieldAt(response, TXN_RESPONSE.succeeded) === undefined ? CONFLICT : undefined;
+  return fieldAt(range, RANGE_RESPONSE.kvs) === undefined ? NOT_FOUND : undefined;
 }
 
-const rangeOf = (key: string, { parameter }: Way): string => bytesField(RANGE.key, PREFIX + key) + parameter;
+const rangeOf = (key: string): string => bytesField(RANGE.key, PREFIX + key);
 
 /** The message of a scan. It needs an end, because etcd counts all keys of a range, whatever the limit. */
-export function scanOf({ key, end, limit = 1 }: Operation, read: Way): string {
+export function scanOf({ key, end, limit = 1 }: Operation): string {
   if (end === undefined) throw new Error('a scan of etcd needs an end');
-  return rangeOf(key, read) + bytesField(RANGE.rangeEnd, PREFIX + end) + integerField(RANGE.limit, limit);
+  return rangeOf(key) + bytesField(RANGE.rangeEnd, PREFIX + end) + integerField(RANGE.limit, limit);
 }
 
 const putOf = (key: string, { bytes }: Value): string =>
   bytesField(PUT.key, PREFIX + key) + bytesField(PUT.value, bytes.toString('latin1'));
 
 const onSuccess = (op: number, request: string): string => bytesField(TXN.success, bytesField(op, request));
-
-function ifUnchanged(key: string, revision: Buffer): string {
-  const subject = integerField(COMPARE.target, TARGET_MOD) + bytesField(COMPARE.key, PREFIX + key);
-  return bytesField(TXN.compare, subject + integerField(COMPARE.modRevision, revision));
-}
 
 const Version = z.object({ etcdserver: z.string() });

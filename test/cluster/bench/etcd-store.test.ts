@@ -49,9 +49,7 @@ async function writeKeys(store: Store, address: string, keys: readonly string[])
 
 async function listEtcd(address: string, scan: Operation) {
   const caller = await connectGrpc(address, 20_000);
-  const response = await caller
-    .call('/etcdserverpb.KV/Range', scanOf(scan, optionsFor(ETCD).read))
-    .finally(caller.close);
+  const response = await caller.call('/etcdserverpb.KV/Range', scanOf(scan)).finally(caller.close);
   if (typeof response === 'string') throw new Error(response);
   // The fields `kvs`, their `value`, and `count`: how many keys etcd has walked over.
   return { values: fieldsOf(response, 2).map((pair) => `${fieldAt(pair, 5)}`), count: fieldAt(response, 4)?.[0] };
