@@ -6,7 +6,7 @@ const MEMBER = { id: 'n1', number: 1, zone: 'a', weight: 2, host: '127.0.0.1', h
 const CLUSTER = {
   ...{ cluster: 'demo', epoch: 7, leader: null, n: 3, partitions: 64, staged: [] },
   settings: { r: 'quorum', w: 2, durability: 'flush' },
-  members: [{ ...MEMBER, state: 'active', seenAs: 'up' }],
+  members: [{ ...MEMBER, machine: MEMBER.host, state: 'active', seenAs: 'up' }],
 };
 const WAITING = { ...MEMBER, id: 'n4', number: null, weight: 1, state: 'waiting', seenAs: 'up' };
 const JOIN = { kind: 'join', id: 'n4' };
@@ -20,7 +20,9 @@ const PLAN = {
   bytes: 1536,
   balance: { n1: { before: { partitions: 64, share: 0.5 }, after: { partitions: 48, share: 0.375 } } },
   zones: { a: { before: { partitions: 64, share: 0.5 }, after: { partitions: 64, share: 0.5 } } },
+  space: {},
   spread: { before: 1, after: 2 },
+  machines: { before: 2, after: 3 },
   warnings: [{ code: 'quorums-apart', detail: 'bucket carts is not safe', prevents: false }],
 };
 const WELL = { node: 'n1', epoch: 7, status: 'ok', summary: 'All is well.', problems: [] };
@@ -209,7 +211,7 @@ n1      64 -> 48    50% -> 37.5%
 ZONE  PARTITIONS  SHARE
 a     64          50%
 
-every partition has copies in at least 1 -> 2 zones
+every partition has copies in at least 1 -> 2 zones, and on at least 2 -> 3 machines
 
 PARTITION  FROM  TO  SIZE
 3          n1    n4  1.5KiB
@@ -219,8 +221,7 @@ PARTITION  FROM  TO  SIZE
   });
 
   it('says how to begin although nothing is staged, where copies could be spread better', async () => {
-    const machines = { before: 2, after: 3 };
-    const { text, stderr } = await against(['plan'], { 'GET /plan': { ...PLAN, changes: [], machines } });
+    const { text, stderr } = await against(['plan'], { 'GET /plan': { ...PLAN, changes: [] } });
     expect(text).toContain('staged  nothing\nmoves   1 copy, about 1.5KiB\n');
     expect(text).toContain('copies in at least 1 -> 2 zones, and on at least 2 -> 3 machines\n');
     expect(stderr).toMatch(/quorate apply --epoch 7 --url \S+\n$/);
