@@ -1,14 +1,9 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Failure, OperationKind } from '../stores/store.ts';
+import type { Failure } from '../stores/store.ts';
 import type { DrawnOperation, OperationSource } from './operations.ts';
+import type { Recorder } from './recorder.ts';
 
 type Client = { run(operation: DrawnOperation): Promise<Failure | undefined> };
-
-/** `startMs`: when the operation began, or in an open loop, when it was due. */
-interface Recorder {
-  succeeded(latencyMs: number, kind: OperationKind, startMs: number): void;
-  failed(why: Failure, startMs: number): void;
-}
 
 /** A closed loop ends with the first of these limits. */
 export interface Extent {
@@ -22,8 +17,8 @@ async function next(client: Client, source: OperationSource, recorder: Recorder,
   const operation = source.next();
   const failure = await client.run(operation);
   source.ended(operation);
-  if (failure === undefined) recorder.succeeded(performance.now() - startMs, operation.kind, startMs);
-  else recorder.failed(failure, startMs);
+  if (failure === undefined) recorder.succeeded(performance.now() - startMs, operation.kind);
+  else recorder.failed(failure);
 }
 
 /**
@@ -88,7 +83,8 @@ export async function openLoop(
     const nowMs = performance.now();
     const due = dueBy(schedule, nowMs);
     while (sent < due && nowMs - intendedMs(schedule, sent) > giveUpMs) {
-      recorder.failed('not-sent', intendedMs(schedule, sent++));
+      sent++;
+      recorder.failed('not-sent');
     }
     while (sent < due) {
       const client = free.shift();

@@ -2,15 +2,14 @@ import { pack } from 'msgpackr';
 import { openTransactions } from './etcd.ts';
 import { openHttpSession } from './http.ts';
 import { BUCKET } from './quorate.ts';
-import { type HttpDialect, type HttpRequest, ITEM_FAILED, type Store, type Value, type Way } from './store.ts';
+import { type HttpDialect, ITEM_FAILED, type Store, type Value, type Way } from './store.ts';
 
 /** Transactions are etcd's batches. */
 export type BatchFormat = keyof typeof FORMATS | 'a transaction';
 
 interface Item {
-  readonly op: 'get' | 'put';
   readonly key: string;
-  readonly value?: Value;
+  readonly value: Value;
 }
 
 const batchPath = ({ parameter }: Way): string => `/v1/batch/${BUCKET}?${parameter}`;
@@ -20,20 +19,15 @@ const FORMATS = {
   JSON: {
     type: 'application/json',
     body: (items: readonly Item[]): Buffer => {
-      const texts = items.map(({ op, key, value }) => {
-        const field = value === undefined ? '' : `,"valueBase64":"${value.base64}"`;
-        return `{"op":"${op}","key":"${key}"${field}}`;
-      });
+      const texts = items.map(({ key, value }) => `{"op":"put","key":"${key}","valueBase64":"${value.base64}"}`);
       return Buffer.from(`{"items":[${texts.join()}]}`, 'latin1');
     },
-    read: Buffer.from('"status":200'),
     written: Buffer.from('"status":204'),
   },
   MessagePack: {
     type: 'application/msgpack',
     body: (items: readonly Item[]): Buffer =>
-      pack({ items: items.map(({ op, key, value }) => (value ? { op, key, value: value.bytes } : { op, key })) }),
-    read: Buffer.concat([pack('status'), pack(200)]),
+      pack({ items: items.map(({ key, value }) => ({ op: 'put', key, value: value.bytes })) }),
     written: Buffer.concat([pack('status'), pack(204)]),
   },
 } as const;
@@ -44,26 +38,24 @@ export function batchKeys(key: string, size: number, keys: number): readonly str
   return Array.from({ length: size }, (_, i) => `key-${(first + i * step) % keys}`);
 }
 
-/** The same store, asked for `size` keys in each request. */
+/** The same store, which writes `size` keys in each request. */
 export function inBatches(store: Store, format: BatchFormat, size: number, keys: number): Store {
   if (format === 'a transaction') {
     const keysOf = (key: string) => batchKeys(key, size, keys);
     return { ...store, open: (address, options) => openTransactions(address, options, keysOf) };
   }
-  const { type, body, read, written } = FORMATS[format];
-  const request = (key: string, way: Way, item: (key: string) => Item): HttpRequest => {
-    const items = batchKeys(key, size, keys).map(item);
-    return { method: 'POST', path: batchPath(way), headers: { 'Content-Type': type }, body: body(items) };
-  };
+  const { type, body, written } = FORMATS[format];
   const dialect = (nextValue: () => Value): HttpDialect => ({
-    read: (key, way) => request(key, way, (one) => ({ op: 'get', key: one })),
-    write: (key, value, way) =>
-      request(key, way, (one) => ({ op: 'put', key: one, value: one === key ? value : nextValue() })),
+    write(key, value, way) {
+      const items = batchKeys(key, size, keys).map((one) => ({ key: one, value: one === key ? value : nextValue() }));
+      return { method: 'POST', path: batchPath(way), headers: { 'Content-Type': type }, body: body(items) };
+    },
+    read: notInBatches,
     readBeforeWrite: notInBatches,
     writeAfter: notInBatches,
-    failureOf: (step, answer) => {
+    failureOf: (_, answer) => {
       if (answer.status !== 200) return `${answer.status}`;
-      return countOf(answer.body, step === 'read' ? read : written) === size ? undefined : ITEM_FAILED;
+      return countOf(answer.body, written) === size ? undefined : ITEM_FAILED;
     },
   });
   return {
@@ -80,5 +72,5 @@ function countOf(body: Buffer, part: Buffer): number {
 }
 
 function notInBatches(): never {
-  throw new Error('a batch does not read before it writes');
+  throw new Error('these batches only write');
 }
