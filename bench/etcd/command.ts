@@ -73,7 +73,7 @@ async function compare(options: EtcdOptions): Promise<void> {
 /** A round has 9 measurements of rates, 2 of healthy clusters, 2 beside a greedy client, 4 freezes, and their lead-ins. */
 function takesS({ seconds, repetitions, warmup, warmupRequests = 0 }: EtcdOptions): number {
   const warmupS = warmup === undefined ? warmupRequests / 600 : 13 * warmup;
-  return 30 + warmupS + repetitions * (13 * seconds + 4 * freezeS(seconds) + 13);
+  return 30 + warmupS + repetitions * (13 * seconds + 4 * freezeS(seconds) + 17);
 }
 
 /** Returns the pairs of Quorate's and etcd's series. etcd's writes stand beside those of both of Quorate's buckets. */

@@ -58,7 +58,6 @@ export async function openEtcd(runner: Runner, program: string): Promise<Subject
     linearizable: ETCD,
     trials: [trial('etcdFollower', other), trial('etcdLeader', frozen)],
     signal: (signal) => frozen.signal(signal),
-    recover: () => elect(other, members),
   };
 }
 

@@ -27,7 +27,8 @@ export async function measureFreezes(runner: Runner, subjects: readonly Subject[
   for (let round = 0; round < repetitions; round++) {
     const say = (what: string, { info }: Subject) =>
       runner.say(`round ${round + 1} of ${repetitions}: ${info.name}, ${what}`);
-    for (const [i, subject] of subjects.entries()) {
+    // The first store recovers from its last freeze meanwhile.
+    for (const [i, subject] of [...subjects.entries()].reverse()) {
       say('healthy', subject);
       await subject.trials[0].prepare();
       calm[i]?.push(await measureCalm(subject, keys, seconds));
@@ -39,6 +40,7 @@ export async function measureFreezes(runner: Runner, subjects: readonly Subject[
       }
     }
   }
+  for (const { trials } of subjects) await trials[0].prepare();
   return { calm, freezes };
 }
 
@@ -59,7 +61,6 @@ async function measureFreeze(subject: Subject, trial: Trial, keys: number, secon
   const kinds = putAndGet(trial.store, subject.healthy, DEADLINE_MS);
   const outcomes = await afterLeadIn(kinds, keys, seconds, () => subject.signal('SIGSTOP'));
   subject.signal('SIGCONT');
-  await subject.recover();
   const writes = outcomes.filter(({ kind }) => kind.operation === 'update');
   const rows = new Set(writes.map(({ key }) => trial.rowOf(key)));
   return [...rows].map((name) => ({ name, ...summarize(writes.filter(({ key }) => trial.rowOf(key) === name)) }));

@@ -23,7 +23,7 @@ export async function openQuorate(runner: Runner): Promise<Subject> {
   // The first owner of a linearizable key proposes its writes.
   const isLed = (key: string): boolean => ring.ownersOf(LINEARIZABLE, key)[0] === cluster.url(FROZEN);
   let forgotten: Promise<void> = Promise.resolve();
-  const prepare = () => forgotten;
+  const prepare = () => forgotten.then(() => cluster.meet());
   return {
     ...target,
     healthy: cluster.ids.filter((id) => id !== FROZEN).map((id) => cluster.url(id)),
@@ -32,10 +32,9 @@ export async function openQuorate(runner: Runner): Promise<Subject> {
       { store, prepare, rowOf: () => 'default' },
       { store: linearizable, prepare, rowOf: (key) => (isLed(key) ? 'linearizableLeader' : 'linearizableFollower') },
     ],
-    signal: (signal) => cluster.signal(FROZEN, signal),
-    async recover() {
-      await cluster.meet();
-      forgotten = pause(FORGOTTEN_MS);
+    signal(signal) {
+      cluster.signal(FROZEN, signal);
+      if (signal === 'SIGCONT') forgotten = pause(FORGOTTEN_MS);
     },
   };
 }

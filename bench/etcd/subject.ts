@@ -10,8 +10,6 @@ export interface Subject extends Target {
   readonly linearizable: Store;
   readonly trials: readonly [Trial, Trial];
   signal(signal: 'SIGSTOP' | 'SIGCONT'): void;
-  /** Resolves once the node has rejoined the others after a freeze. */
-  recover(): Promise<void>;
 }
 
 /** One freeze of the node, with requests to one store. */
