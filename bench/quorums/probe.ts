@@ -13,7 +13,8 @@ export interface Setting {
 }
 
 /** How a write learns what it replaces: from a majority, from one replica (`r=1`), or from its context. */
-export type WriteKind = 'blindWrite' | 'r1Write' | 'contextWrite';
+const WRITE_KINDS = ['contextWrite', 'blindWrite', 'r1Write'] as const;
+export type WriteKind = (typeof WRITE_KINDS)[number];
 
 /** A write, and the read after it. Each has its latency in ms, or the reason why it failed. */
 export interface Trial {
@@ -44,7 +45,6 @@ export class Probe {
   private readonly resting: { readonly key: string; readonly context: string | undefined }[] = [];
   private readonly idle = new Map<string, Connection[]>();
   private readonly inFlight = new Set<Promise<unknown>>();
-  private kinds: readonly WriteKind[] = ['contextWrite', 'blindWrite', 'r1Write'];
   private trials = 0;
   private isClosed = false;
 
@@ -57,7 +57,7 @@ export class Probe {
   async trial({ r, w, sloppy, pauseMs = 0 }: Setting): Promise<Trial> {
     const rested = this.resting.length < RESTING_KEYS ? undefined : this.resting.shift();
     const [key, value] = [rested?.key ?? randomUUID(), randomUUID().padEnd(VALUE_BYTES, '.')];
-    const next = this.kinds[this.trials++ % this.kinds.length];
+    const next = WRITE_KINDS[this.trials++ % WRITE_KINDS.length];
     const context = next === 'contextWrite' ? rested?.context : undefined;
     const kind = next === 'r1Write' ? next : context === undefined ? 'blindWrite' : 'contextWrite';
     const headers = context === undefined ? {} : { 'Causal-Context': context };
@@ -76,13 +76,6 @@ export class Probe {
   read(key: string, r: number, sloppy = false): Promise<Timed | Failure> {
     const path = this.pathOf(key, `r=${r}&sloppy=${sloppy}`);
     return this.send({ method: 'GET', path }, ({ status }) => [200, 300, 404].includes(status));
-  }
-
-  /** Leaves out the writes with `r=1` if a node refuses one, as those of older releases do. */
-  async skipRefusedWrites(): Promise<void> {
-    const request = { method: 'PUT', path: this.pathOf('first', 'r=1'), body: '.' } as const;
-    for (const url of this.urls())
-      if (typeof (await this.send(request, isSuccess, url)) === 'string') this.kinds = ['contextWrite', 'blindWrite'];
   }
 
   /** Waits for the requests in flight, which could create a deleted bucket again. Later trials never end. */

@@ -69,7 +69,6 @@ export async function runningCluster(named: readonly string[]): Promise<ProbedCl
   const stopListening = onStopSignal((signal) => void stop().then(() => process.kill(process.pid, signal)));
   liveLine('');
   process.stdout.write(`Writing to the new bucket ${bucket}, which is deleted in the end.\n`);
-  await probe.skipRefusedWrites();
   return { ...target, probe, members: members.length, stop };
 }
 

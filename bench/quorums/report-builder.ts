@@ -12,7 +12,7 @@ export function aQuorumsReport(changes: Partial<Row> = {}): QuorumsReport {
       r1Write: latency(w + 1),
       contextWrite: latency(w),
     };
-    const counts = { staleReads: 0, failedReads: 0, failedWrites: 0 };
+    const counts = { checkedReads: 2000, staleReads: 0, failedReads: 0, failedWrites: 0 };
     return { r, w, sloppy: false, requestsPerS: 900, marks: '', ...latencies, ...counts, errors: {}, ...changes };
   };
   const rows = [1, 2, 3].flatMap((r) => [1, 2, 3].map((w) => rowOf(r, w)));

@@ -12,22 +12,22 @@ const latency = z.object({ requests: whole, p50Ms: amount, p99Ms: amount });
 const row = z.object({
   r: positive,
   w: positive,
-  sloppy: z.boolean().default(false),
+  sloppy: z.boolean(),
   /** Successful reads and writes of all rounds. The medians of two rows could come from a slow and a fast round. */
   requestsPerS: amount,
   /** The signs for the `warnings` that concern this rate. */
   marks: z.string(),
   read: latency,
   blindWrite: latency,
-  /** With `r=1`. Older reports have none. */
-  r1Write: latency.default({ requests: 0, p50Ms: 0, p99Ms: 0 }),
+  /** With `r=1`. */
+  r1Write: latency,
   contextWrite: latency,
-  /** The reads that followed an acknowledged write. In older reports, all did. */
-  checkedReads: whole.optional(),
+  /** The reads that followed an acknowledged write. */
+  checkedReads: whole,
   /** Out of `checkedReads`. */
   staleReads: whole,
-  failedReads: whole.default(0),
-  failedWrites: whole.default(0),
+  failedReads: whole,
+  failedWrites: whole,
   /** By HTTP status, or by what came instead. */
   errors: z.record(z.string(), whole),
 });
@@ -41,7 +41,7 @@ export const quorumsReport = z.object({
   version: z.string(),
   nodes: positive,
   /** How many of them were killed before the measurement. */
-  down: whole.default(0),
+  down: whole,
   /** The number of addresses to which requests were sent. */
   urls: positive,
   n: positive,

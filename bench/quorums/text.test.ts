@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest';
 import { quorumsPlot } from './plot.ts';
-import { quorumsReport } from './report.ts';
 import { aQuorumsReport } from './report-builder.ts';
 import { adviceTable, figuresTable, formatQuorums, latencyText, problemsOf, quorumsSection } from './text.ts';
 
@@ -38,13 +37,6 @@ it('accepts only the failures that the lost nodes explain', () => {
     problemsOf({ ...aQuorumsReport({ errors }), down: 1 }).map((problem) => problem.split(':')[0]);
   expect(failing({ 503: 1 })).toEqual(['r=1 w=1', 'r=1 w=2', 'r=2 w=1', 'r=2 w=2']);
   expect(failing({ 504: 1 })).toHaveLength(9);
-});
-
-it('reads a report from before sloppy rows, lost nodes and writes with r=1', () => {
-  const added = ['sloppy', 'r1Write', 'failedReads', 'failedWrites', 'down'];
-  const json = JSON.stringify(aQuorumsReport(), (key, value) => (added.includes(key) ? undefined : value));
-  const table = figuresTable(quorumsReport.parse(JSON.parse(json)));
-  expect(table.rows[3]?.slice(4, 9)).toEqual(['5.0 / 10', '–', '3.0 / 6.0', 'never: 0 of 2,000', '2 / 0']);
 });
 
 it('shows no percentile without enough requests', () => {

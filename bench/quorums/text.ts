@@ -35,13 +35,11 @@ export function latencyText(latency: Latency): string {
 /** Fallbacks count for a sloppy quorum, so two of them need not overlap, whatever their size. */
 export const isAlwaysFresh = ({ r, w, sloppy }: Setting, n: number): boolean => r + w > n && !sloppy;
 
-const checkedReadsOf = (row: Row): number => row.checkedReads ?? row.read.requests;
-
-export const staleShare = (row: Row): number => row.staleReads / Math.max(1, checkedReadsOf(row));
+export const staleShare = (row: Row): number => row.staleReads / Math.max(1, row.checkedReads);
 
 /** A stale read is shown even where the quorums should have prevented it, and a zero only where they do. */
 export function staleText(row: Row, n: number): string {
-  const reads = count(checkedReadsOf(row));
+  const reads = count(row.checkedReads);
   if (row.staleReads > 0) return `${smallPercent(staleShare(row))} of ${reads}`;
   return isAlwaysFresh(row, n) ? `never: 0 of ${reads}` : 'possible, not seen';
 }
@@ -188,8 +186,6 @@ function notesOn(report: QuorumsReport): readonly string[] {
       `Requests went to ${plural(urls, 'URL')} of ${nodes} nodes, which can hide stale reads: repeat \`--url\`.`,
     nodes > n &&
       'Sloppy reads can be stale even if r + w > n: an owner that returns lacks the writes that fallbacks took for it.',
-    rows.every(({ r1Write }) => r1Write.requests === 0) &&
-      'Writes with `r=1` were not measured: the nodes refused them.',
     durability !== 'flush' && 'These nodes acknowledge before they flush, so a power cut counts as a lost disk.',
   ];
   return [...problemsOf(report), ...warnings, ...notes.filter((note) => note !== false)];
