@@ -73,7 +73,7 @@ async function compare(options: EtcdOptions): Promise<void> {
 /** A round has 9 measurements of rates, 2 of healthy clusters, 2 beside a greedy client, 4 freezes, and their lead-ins. */
 function takesS({ seconds, repetitions, warmup, warmupRequests = 0 }: EtcdOptions): number {
   const warmupS = warmup === undefined ? warmupRequests / 600 : 13 * warmup;
-  return 30 + warmupS + repetitions * (13 * seconds + 4 * freezeS(seconds) + 17);
+  return 30 + warmupS + repetitions * (13 * seconds + 4 * freezeS(seconds) + 30);
 }
 
 /** Returns the pairs of Quorate's and etcd's series. etcd's writes stand beside those of both of Quorate's buckets. */
@@ -94,7 +94,7 @@ async function measureRates(runner: Runner, own: Subject, etcd: Subject) {
   const listing = { mix: GET, workload: `listings of ${LISTED} values`, connections: 8, operate };
   // A listing runs its hot code once for each value.
   const listings = await runner.run(sides(listing), { warmupRequests: warmupRequests / 20 });
-  // For the latencies, which include linearizable reads.
+  // For the freezes, whose load includes linearizable reads.
   await runner.run([{ ...linearizable, mix: GET }], { repetitions: 0, warmupRequests: warmupRequests / 3 });
   expectValid(runner.series.map(tallyOf));
   return [[plain, ofEtcd], [ordered, ofEtcd], reads, listings];

@@ -17,6 +17,8 @@ import type { Subject, Trial } from './subject.ts';
 
 const MEMBERS = 3;
 const WITHIN_MS = 60_000;
+/** Twice the time after which a member that has returned suspects its leader. */
+const RECOVERY_MS = 2000;
 const OUTPUT_MAX = 2000;
 
 /** Throws unless the program runs, and is etcd. */
@@ -57,6 +59,7 @@ export async function openEtcd(runner: Runner, program: string): Promise<Subject
     healthy,
     linearizable: ETCD,
     trials: [trial('etcdFollower', other), trial('etcdLeader', frozen)],
+    recoveryMs: RECOVERY_MS,
     signal: (signal) => frozen.signal(signal),
   };
 }
@@ -126,7 +129,6 @@ class Member {
       '--max-txn-ops=1000',
       `--quota-backend-bytes=${2 ** 33}`,
     ];
-    this.output = '';
     this.child = spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe'] });
     const track = () => workspace.track(members.flatMap(({ isRunning, child }) => (isRunning && child?.pid) || []));
     track();

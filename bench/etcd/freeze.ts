@@ -12,6 +12,8 @@ import { type Outcome, putAndGet, type RequestKind, sendTraffic } from './traffi
 export const RATE_PER_S = 400;
 /** During a freeze, a write that takes longer has failed. So no store's own deadline becomes a figure. */
 export const DEADLINE_MS = 250;
+/** The time for which writes fail is the sum of the steps of this length in which a failing write was due. */
+export const STEP_MS = 100;
 /** Twice etcd's longest election timeout. */
 const FREEZE_S_MAX = 4;
 /** Requests flow for this long before they are measured, so that the clients have connected. */
@@ -27,8 +29,7 @@ export async function measureFreezes(runner: Runner, subjects: readonly Subject[
   for (let round = 0; round < repetitions; round++) {
     const say = (what: string, { info }: Subject) =>
       runner.say(`round ${round + 1} of ${repetitions}: ${info.name}, ${what}`);
-    // The first store recovers from its last freeze meanwhile.
-    for (const [i, subject] of [...subjects.entries()].reverse()) {
+    for (const [i, subject] of subjects.entries()) {
       say('healthy', subject);
       await subject.trials[0].prepare();
       calm[i]?.push(await measureCalm(subject, keys, seconds));
@@ -45,8 +46,8 @@ export async function measureFreezes(runner: Runner, subjects: readonly Subject[
 }
 
 async function measureCalm(subject: Subject, keys: number, seconds: number): Promise<Calm> {
-  const { store, linearizable, healthy, info } = subject;
-  const kinds = [...new Set([store, linearizable])].flatMap((one) => putAndGet(one, healthy, TIMEOUT_MS));
+  const { store, healthy, info } = subject;
+  const kinds = putAndGet(store, healthy, TIMEOUT_MS);
   const outcomes = await afterLeadIn(kinds, keys, seconds, () => {});
   const failures = outcomes.flatMap(({ failure }) => failure ?? []);
   const tally = { requests: outcomes.length, failed: failures.length };
@@ -61,6 +62,8 @@ async function measureFreeze(subject: Subject, trial: Trial, keys: number, secon
   const kinds = putAndGet(trial.store, subject.healthy, DEADLINE_MS);
   const outcomes = await afterLeadIn(kinds, keys, seconds, () => subject.signal('SIGSTOP'));
   subject.signal('SIGCONT');
+  // The stores share the processors, so neither is measured while the other recovers.
+  await pause(subject.recoveryMs);
   const writes = outcomes.filter(({ kind }) => kind.operation === 'update');
   const rows = new Set(writes.map(({ key }) => trial.rowOf(key)));
   return [...rows].map((name) => ({ name, ...summarize(writes.filter(({ key }) => trial.rowOf(key) === name)) }));
@@ -80,18 +83,17 @@ type Timed = Pick<Outcome, 'dueMs' | 'latencyMs' | 'failure'>;
 
 export function summarize(writes: readonly Timed[]): Omit<Freeze, 'name'> {
   const errors: Record<string, number> = {};
-  const failedAtMs: number[] = [];
+  const failingSteps = new Set<number>();
   const served: Timed[] = [];
   for (const write of writes) {
     const failure = write.failure ?? (write.latencyMs > DEADLINE_MS ? TIMEOUT : undefined);
     if (failure === undefined) served.push(write);
     else {
       errors[failure] = (errors[failure] ?? 0) + 1;
-      failedAtMs.push(write.dueMs);
+      failingSteps.add(Math.floor(write.dueMs / STEP_MS));
     }
   }
-  const failingMs = failedAtMs.length === 0 ? 0 : Math.max(...failedAtMs) - Math.min(...failedAtMs);
-  return { writes: writes.length, errors, failingMs, p99Ms: p99MsOf(served) };
+  return { writes: writes.length, errors, failingMs: failingSteps.size * STEP_MS, p99Ms: p99MsOf(served) };
 }
 
 function p99MsOf(outcomes: readonly Timed[]): number | undefined {

@@ -1,4 +1,3 @@
-import { setTimeout as pause } from 'node:timers/promises';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
 import { fetchRing } from '../../src/client/routing/ring-router.ts';
 import { HOLD_MS_MAX } from '../../src/core/hedging/peer-lateness.ts';
@@ -22,8 +21,7 @@ export async function openQuorate(runner: Runner): Promise<Subject> {
   const ring = await fetchRing(cluster.urls);
   // The first owner of a linearizable key proposes its writes.
   const isLed = (key: string): boolean => ring.ownersOf(LINEARIZABLE, key)[0] === cluster.url(FROZEN);
-  let forgotten: Promise<void> = Promise.resolve();
-  const prepare = () => forgotten.then(() => cluster.meet());
+  const prepare = () => cluster.meet();
   return {
     ...target,
     healthy: cluster.ids.filter((id) => id !== FROZEN).map((id) => cluster.url(id)),
@@ -32,9 +30,7 @@ export async function openQuorate(runner: Runner): Promise<Subject> {
       { store, prepare, rowOf: () => 'default' },
       { store: linearizable, prepare, rowOf: (key) => (isLed(key) ? 'linearizableLeader' : 'linearizableFollower') },
     ],
-    signal(signal) {
-      cluster.signal(FROZEN, signal);
-      if (signal === 'SIGCONT') forgotten = pause(FORGOTTEN_MS);
-    },
+    recoveryMs: FORGOTTEN_MS,
+    signal: (signal) => cluster.signal(FROZEN, signal),
   };
 }

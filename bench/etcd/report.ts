@@ -18,7 +18,7 @@ const freeze = z.object({
   writes: whole,
   /** By status, or by what came instead. */
   errors: z.record(z.string(), whole),
-  /** From the start of the first write that failed to the start of the last. */
+  /** The sum of the short steps in which a write was due that has failed. */
   failingMs: amount,
   /** Of the writes that succeeded. */
   p99Ms: amount.optional(),

@@ -9,13 +9,15 @@ export interface Subject extends Target {
   /** Where its writes are linearizable. It may be `store` itself. */
   readonly linearizable: Store;
   readonly trials: readonly [Trial, Trial];
+  /** How long the cluster needs to catch up after a freeze, and to forget it. */
+  readonly recoveryMs: number;
   signal(signal: 'SIGSTOP' | 'SIGCONT'): void;
 }
 
 /** One freeze of the node, with requests to one store. */
 export interface Trial {
   readonly store: Store;
-  /** Gives the node its role, and resolves once the cluster has forgotten earlier freezes. */
+  /** Gives the node its role, and resolves once all nodes know each other's. */
   prepare(): Promise<void>;
   /** The row in which the writes of a key count. */
   rowOf(key: string): FreezeName;

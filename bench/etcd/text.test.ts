@@ -18,11 +18,11 @@ function reportWith(operationsPerS: number, p99Ms: number, seconds = 7): EtcdRep
   return { ...PUBLISHED, seconds, rates, greedy: [beside(p99Ms), beside(100)] };
 }
 
-it('says where Quorate loses, unless a p99 differs only by noise', () => {
+it('says where Quorate loses, unless the rounds of a p99 overlap', () => {
   expect(etcdHeadline(reportWith(700, 200))).toMatch(
     /reaches 70 % to 70 % of etcd's rates.*worse .*beside a greedy client\./,
   );
-  expect(etcdHeadline(reportWith(900, 110))).not.toMatch(/beside a greedy client\./);
+  expect(etcdHeadline(reportWith(900, 100))).not.toMatch(/beside a greedy client\./);
 });
 
 it("says on both pages what etcd's rates are for, and has a row of linearizable writes", () => {
@@ -40,9 +40,9 @@ it('shows for each store and role which share of the writes fails in a freeze, a
     ...[round('etcdLeader', 180, 900), round('etcdLeader', 220, 1100), round('etcdFollower')],
   ];
   const [headline, section] = [etcdHeadline({ ...PUBLISHED, freezes }), etcdSection({ ...PUBLISHED, freezes }, '')];
-  expect(headline).toContain('leader | none; linearizable: 1 %, for 40 (40–40) ms | 25 %, for 1,000 (900–1,100) ms |');
-  expect(headline).toContain('follower | none; linearizable: none | none |');
-  expect(headline).toMatch(/p99 is worse .*with a frozen follower/);
+  const ofEtcd = 'leader: 25 %, for 1,000 (900–1,100) ms; follower: none';
+  expect(headline).toContain(`with a frozen node | none | ${ofEtcd} |`);
+  expect(headline).toContain(`for their key | leader: 1 %, for 40 (40–40) ms; follower: none | ${ofEtcd} |`);
   expect(section).toContain('| etcd: the leader | 25 %, for 1,000 (900–1,100) ms | 2.00 (2.00–2.00) |');
 });
 

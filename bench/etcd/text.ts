@@ -7,11 +7,10 @@ import { failedOf } from '../report/series.ts';
 import { formatTable, markdownTable, markdownText, type Table } from '../report/table.ts';
 import { count, NOT_MEASURED, plural, rangeText, ratioText, smallPercent, supported } from '../report/units.ts';
 import { median, sum } from '../statistics.ts';
+import { STEP_MS } from './freeze.ts';
 import type { Calm, EtcdReport, Freeze, FreezeName } from './report.ts';
 import { VALUE_BYTES } from './traffic.ts';
 
-/** Two identical clusters can differ by this factor. */
-const NOISE = 1.15;
 /** Of all rounds of a figure together. A shorter measurement may miss the nodes' checkpoints. */
 const MEASURED_S_MIN = 20;
 
@@ -92,12 +91,14 @@ function failuresText(report: EtcdReport, name: FreezeName): string {
   return share === 0 ? 'none' : `${smallPercent(share)}, for ${withRange(spans)} ms`;
 }
 
-const shortFreezeRows = (report: EtcdReport): Table['rows'] =>
-  (['Leader', 'Follower'] as const).map((role) => [
-    `failing writes, frozen ${role.toLowerCase()}`,
-    `${failuresText(report, 'default')}; linearizable: ${failuresText(report, `linearizable${role}`)}`,
-    failuresText(report, `etcd${role}`),
-  ]);
+function shortFreezeRows(report: EtcdReport): Table['rows'] {
+  const byRole = (store: 'linearizable' | 'etcd'): string =>
+    `leader: ${failuresText(report, `${store}Leader`)}; follower: ${failuresText(report, `${store}Follower`)}`;
+  return [
+    ['writes that fail with a frozen node', failuresText(report, 'default'), byRole('etcd')],
+    ['linearizable ones, by its role for their key', byRole('linearizable'), byRole('etcd')],
+  ];
+}
 
 const FROZEN_NODES: readonly (readonly [FreezeName, string])[] = [
   ['default', 'Quorate, default bucket: any node'],
@@ -116,7 +117,7 @@ function freezeTable(report: EtcdReport): Table {
 }
 
 const freezeText = ({ deadlineMs, freezeS }: EtcdReport): string =>
-  `In a freeze of ${freezeS} s, a write fails if it gets an error or takes over ${count(deadlineMs)} ms.`;
+  `In a freeze of ${freezeS} s, a write fails if it gets an error or takes over ${count(deadlineMs)} ms. The time adds up the steps of ${STEP_MS} ms in which such a write began.`;
 
 /** The ratios of the rates, and the processor time of an operation, which shows whether the generator was fair. */
 function costTable({ rates }: EtcdReport): Table {
@@ -131,20 +132,15 @@ function costTable({ rates }: EtcdReport): Table {
   return { rows: [['', ...titles], ...rows] };
 }
 
-/** Gives the range of Quorate's share of the rates, and names each p99 that is worse by more than the noise. */
+/** Gives the range of Quorate's share of the rates, and names each p99 that was worse in all rounds than etcd's in any. */
 function verdictText(report: EtcdReport): string {
-  const quotient = (own: readonly number[], etcd: readonly number[]): number => median(own) / median(etcd);
-  const shares = rateRows(report).map(({ own, etcd }) => 100 * quotient(own.rounds, etcd.rounds));
-  const isWorse = (name: FreezeName): boolean =>
-    quotient(p99sOf(roundsOf(report, name)), p99sOf(roundsOf(report, 'etcdFollower'))) > NOISE;
-  const whenSlower = ({ subject, own, etcd }: Row) => (quotient(own.rounds, etcd.rounds) > NOISE ? [subject] : []);
-  const worse = [
-    ...whenSlower(calmRow(report)),
-    ...(isWorse('default') || isWorse('linearizableFollower') ? ['with a frozen follower'] : []),
-    ...whenSlower(modestRow(report)),
-  ];
-  const rates = `**Quorate reaches ${supported(Math.min(...shares))} % to ${supported(Math.max(...shares))} % of etcd's rates.**`;
-  return worse.length === 0 ? rates : `${rates} Its p99 is worse ${new Intl.ListFormat('en-GB').format(worse)}.`;
+  const shares = rateRows(report).map(({ own, etcd }) => (100 * median(own.rounds)) / median(etcd.rounds));
+  const worse = [calmRow(report), modestRow(report)]
+    .filter(({ own, etcd }) => Math.min(...own.rounds) > Math.max(...etcd.rounds))
+    .map(({ subject }) => subject);
+  const range = `${supported(Math.min(...shares))} % to ${supported(Math.max(...shares))} %`;
+  const rates = `**With one kind of request at a time, Quorate reaches ${range} of etcd's rates.**`;
+  return worse.length === 0 ? rates : `${rates} Its p99 is worse ${worse.join(', and ')}.`;
 }
 
 function warningsOf({ machine, seconds, greedy }: EtcdReport): readonly string[] {
@@ -159,7 +155,7 @@ const roundsText = ({ greedy, seconds }: EtcdReport): string =>
   `Medians (and ranges) of ${plural(greedy[0].length, 'round')} of ${seconds} s:`;
 
 const PROMISES =
-  "etcd's rates are for linearizable requests and atomic batches; Quorate's are for a default bucket, unless marked.";
+  "etcd's rates are for linearizable requests and atomic batches; Quorate's figures are for a default bucket, unless marked.";
 
 /** For the terminal. */
 export const etcdSummary = (report: EtcdReport): string =>
@@ -198,7 +194,7 @@ export function etcdSection(report: EtcdReport, link: string): string {
     markdownTable(mainTable(report)),
     ...warningsOf(report),
     markdownTable(costTable(report)),
-    `${freezeText(report)} The time runs from the start of the first such write to the start of the last.`,
+    `${freezeText(report)}`,
     markdownTable(freezeTable(report)),
     notes.map((note) => `- ${markdownText(note)}`).join('\n'),
   ].join('\n\n');

@@ -60,7 +60,7 @@ export interface HttpDialect {
   /** `ttlS` and {@link delete}: of stores that churn is measured with. */
   write(key: string, value: Value, way: Way, ttlS?: number): HttpRequest;
   delete?(key: string, way: Way): HttpRequest;
-  /** Reads `limit` keys with their values, in order, from `key` on. In a timeline, the last with the prefix `key`. */
+  /** Reads `limit` keys with their values, in order, from `key` on. `end` is the first key beyond them. */
   scan?(key: string, limit: number, way: Way, end?: string): HttpRequest;
   /** A read whose answer tells what {@link writeAfter} needs. */
   readBeforeWrite(key: string, way: Way): HttpRequest;
@@ -75,7 +75,7 @@ export interface HttpDialect {
 export type Step = 'read' | 'scan' | 'write' | 'write-after';
 
 export interface HttpRequest {
-  readonly method: 'GET' | 'PUT' | 'POST' | 'PATCH' | 'DELETE';
+  readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE';
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
   /** A string is ASCII. */
