@@ -100,14 +100,15 @@ function extendedAfterRetirement(): Plan {
     read(500, 0, 0),
     ...requests(1000, 2000, 50, addSibling(0)),
     ...requests(4000, 4050, 50, addSibling(1)),
-    ...requests(13_000, 13_050, 50, addSibling(1)),
+    ...requests(19_000, 19_050, 50, addSibling(1)),
   ];
-  const { shape, ...rest } = plan(15, 20_000, operations, [
+  const { shape, ...rest } = plan(15, 26_000, operations, [
     crash(2100, 4, 3000),
     crash(2200, 0),
-    cutFrom([2], 2100, 11_000),
-    cutFrom([0, 1, 2], 11_001, 14_000),
-    cutFrom([0, 1], 14_001, 19_000),
+    // The owner's incarnation, and so the retirement, waits some seconds for the peer that it cannot reach.
+    cutFrom([2], 2100, 17_000),
+    cutFrom([0, 1, 2], 17_001, 20_000),
+    cutFrom([0, 1], 20_001, 25_000),
   ]);
   return { ...rest, shape: { ...shape, retirementMs: 100 } };
 }

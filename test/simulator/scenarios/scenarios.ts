@@ -198,7 +198,7 @@ const SCENARIOS: ReadonlyMap<string, Plan> = new Map([
   [
     'batches are written and read while owners crash, disks fail, and messages are lost',
     plan(
-      4,
+      2,
       12_000,
       requests(0, 12_000, 20, (i) =>
         i % 5 === 4
