@@ -8,7 +8,7 @@ it('the benchmark of churn reads all figures, and says that they are too few', a
   const few = ['--minutes', '0.01', '--keys', '20', '--connections', '2', '--rate', '50'];
   const { code, stdout, stderr } = await new BenchProgram('bench/run.js', ['churn', ...few]).finish();
   expect({ code, stderr }).toEqual({ code: 1, stderr: '' });
-  expect(stdout.toString()).toMatch(/^\d+ s( +[\d.,]+){10}$/m);
+  expect(stdout.toString()).toMatch(/^[\d.]+ min( +[\d.,]+){10}$/m);
   expect(stdout.toString()).toMatch(/^churn-redis +0 +\d+$/m);
   for (const name of ['memory MB', 'disk MB', 'objects', 'redis listing ms', 'server µs/op'])
     expect(stdout.toString()).toMatch(new RegExp(`^${name} +cannot be judged `, 'm'));
