@@ -108,7 +108,9 @@ let checkedZone: string | undefined;
 function checkZone(name: string): void {
   if (name === checkedZone) return;
   const resolved = (options = {}) => new Intl.DateTimeFormat('en-US', options).resolvedOptions().timeZone;
-  if (ABBREVIATION.test(name) || !IANAZone.isValidZone(name) || resolved({ timeZone: name }) !== resolved())
+  // Node.js 24 names the process's zone by its offset if `TZ` is GMT.
+  const applied = resolved() === '+00:00' ? 'UTC' : resolved();
+  if (ABBREVIATION.test(name) || !IANAZone.isValidZone(name) || resolved({ timeZone: name }) !== applied)
     throw new Error(`TZ: expected the name of a time zone, such as UTC or Europe/Paris, but found "${name}"`);
   checkedZone = name;
 }
