@@ -8,7 +8,9 @@
  * What it has *replaced* is known by the context that its client sent or, when it was blind, by the one in its answer.
  * An unknown write has no answer, and contexts call it by a name that nobody was told. So where one of the two is
  * unknown, a blind write *may* have replaced another one, unless it had ended before that one began. The
- * same holds between two blind puts that have read, since the higher one wins without covering the other.
+ * same holds between two blind puts that have read, since the higher one wins without covering the other, and for a
+ * put that the previous release has hedged, which has further dots. A hedged blind put may get its answer from an owner
+ * that had the first copy already: that answer names nothing that it has replaced.
  *
  * A write *counts* among some values when it is one of them, when a delete has or may have replaced it, or when a put
  * that has or may have replaced it counts. Of the writes of one key that were not refused:
@@ -229,7 +231,9 @@ function isAcknowledged(write: Write): write is Acknowledged {
 function isToldOf(blind: Write, other: Write): boolean {
   const isRanked = ({ kind, isBlind, readFrom = [] }: Write): boolean =>
     kind === 'put' && isBlind && readFrom.length > 0;
-  return isAcknowledged(blind) && isAcknowledged(other) && !(isRanked(blind) && isRanked(other));
+  const mayWin = other.isHedged === true || (isRanked(blind) && isRanked(other));
+  const mayBeRepeat = blind.isHedged === true && blind.replaced.length === 0;
+  return isAcknowledged(blind) && isAcknowledged(other) && !mayWin && !mayBeRepeat;
 }
 
 /** Whether the blind write was acknowledged, and began when the value had been. */

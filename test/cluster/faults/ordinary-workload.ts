@@ -32,10 +32,10 @@ export class EventualWorkload implements Workload {
     const { ledger } = this;
     const surprised = (text: string): void => void findings.surprises.push(text);
     const shared = new SharedKeys();
+    const deps = { cluster, ledger, shared, surprised, runsPrevious: (id: string) => cluster.runsOtherProgram(id) };
     this.clients = Array.from(
       { length: CLIENTS },
-      (_, i) =>
-        new StoreClient(`c${i + 1}`, { cluster, ledger, dice: new Dice(seed * CLIENTS + i + 1), shared, surprised }),
+      (_, i) => new StoreClient(`c${i + 1}`, { ...deps, dice: new Dice(seed * CLIENTS + i + 1) }),
     );
   }
 

@@ -50,6 +50,7 @@ export class RealCluster {
   readonly folder = mkdtempSync(join(tmpdir(), 'quorate-'));
   readonly file = join(this.folder, 'cluster.yaml');
   private readonly lives = new Map<string, readonly Program[]>();
+  private readonly programs = new Map<string, string>();
   private readonly all = new Set<Program>();
   /** For requests to a closed cluster. */
   headers: Readonly<Record<string, string>> = {};
@@ -164,7 +165,13 @@ export class RealCluster {
   launch(id: string, file: string = this.fileOf(id), main = this.main): Program {
     const node = this.run(['start', '--config', file, '--node', id], main);
     this.lives.set(id, [...this.livesOf(id), node]);
+    this.programs.set(id, main);
     return node;
+  }
+
+  /** Whether the node was last launched with another program than the cluster's own. */
+  runsOtherProgram(id: string): boolean {
+    return (this.programs.get(id) ?? this.main) !== this.main;
   }
 
   /** Runs the program; whatever it is, it ends with the cluster. */
