@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { registryEnvironment } from './registry.ts';
 
-const PREVIOUS = { version: '0.13.0', commit: '2985ddaf19b87760ba9e872c8a52582768e1747a' };
+const PREVIOUS = { version: '0.14.0', commit: '746b59af3ca8341b712cd0bef893c28c6e8c719b' };
 
 /** Vitest runs this file where it is, and `npm run faults` its compiled copy in `dist/`. */
 const ROOT = fileURLToPath(new URL(import.meta.url.endsWith('.ts') ? '../..' : '../../..', import.meta.url));

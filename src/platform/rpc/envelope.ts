@@ -21,7 +21,7 @@ import { ERROR_CODES, type PeerError, SUBCODES } from '../contracts/errors.ts';
 
 export const ENVELOPE = { notice: 0, request: 1, reply: 2, failure: 3, due: 4 } as const;
 
-const MARKED_FORMATS = { least: 6, latest: 9 } as const;
+const MARKED_FORMATS = { least: 6, latest: 10 } as const;
 
 /** Announces the format of the sender's data folder, if that has a mark. */
 export function writeFormatMark(writer: ByteWriter, format: number): ByteWriter {
