@@ -160,6 +160,7 @@ describe('the rule of layers', () => {
     ['bench/load is not below bench/stores', 'bench/stores/a.ts', '../load/b.ts'],
     ['bench/load is not below cli', 'src/cli/a.ts', '../../bench/load/b.ts'],
     ['a server does not import the client', 'src/server/http/a.ts', '../../client/b.ts'],
+    ['use src/platform/encoding/message-pack.ts', 'src/storage/a.ts', 'msgpackr'],
     ['it is not part of the product', 'src/storage/a.ts', './store.test.ts'],
     ['it is not part of the product', 'src/cli/a.ts', '../../test/a.ts'],
   ])('%s', (reason, path, specifier) => {

@@ -1,4 +1,4 @@
-import { pack } from 'msgpackr';
+import { pack } from '../../src/platform/encoding/message-pack.ts';
 import { openTransactions } from './etcd.ts';
 import { openHttpSession } from './http.ts';
 import { BUCKET } from './quorate.ts';

@@ -1,10 +1,9 @@
-import { pack } from 'msgpackr';
 import { z } from 'zod';
 import type { Member } from '../core/cluster/cluster-state.ts';
 import { type NodeId, nodeId, partition as partitionAt } from '../core/ids.ts';
 import { sum } from '../core/lists.ts';
 import type { ProcessPort } from '../platform/contracts/ports.ts';
-import { unpackAs } from '../platform/encoding/message-pack.ts';
+import { pack, unpackAs } from '../platform/encoding/message-pack.ts';
 import type { RequestHandler } from '../platform/rpc/incoming.ts';
 import { defineMethod } from '../platform/rpc/method.ts';
 import type { CoordinatorDeps } from '../replication/coordinator/coordinator-deps.ts';

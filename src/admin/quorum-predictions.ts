@@ -1,13 +1,12 @@
 /** Predicts staleness and latency for each r and w from measured latencies (PBS, see {@link QuorumSimulation}). */
 
-import { pack } from 'msgpackr';
 import { z } from 'zod';
 import { type NodeId, nodeId } from '../core/ids.ts';
 import { sum } from '../core/lists.ts';
 import { QuorumSimulation } from '../core/predictions/quorum-simulation.ts';
 import { type NodeLatencies, SAMPLES_MIN, StoreModel } from '../core/predictions/store-model.ts';
 import { sleep } from '../platform/contracts/ports.ts';
-import { unpackAs } from '../platform/encoding/message-pack.ts';
+import { pack, unpackAs } from '../platform/encoding/message-pack.ts';
 import type { RequestHandler } from '../platform/rpc/incoming.ts';
 import { defineMethod } from '../platform/rpc/method.ts';
 import { type ClusterDeps, type RpcDeps, requireView } from '../replication/coordinator/coordinator-deps.ts';

@@ -18,8 +18,8 @@ const LAYERS: readonly (readonly string[])[] = [
     ['cluster'],
   ]),
   ['platform/contracts'],
-  ['platform/scheduling'],
-  ['platform/rpc', 'platform/system', 'platform/config', 'platform/encoding', 'storage'],
+  ['platform/scheduling', 'platform/encoding'],
+  ['platform/rpc', 'platform/system', 'platform/config', 'storage'],
   ...within('replication', [['membership'], ['replica'], ['repair'], ['coordinator', 'recovery']]),
   ...within('features', [['linearizable'], ['collections'], ['listings'], ['feeds', 'buckets', 'backups']]),
   ['keys', 'admin'],
@@ -44,6 +44,9 @@ const LAYERS: readonly (readonly string[])[] = [
 
 /** The client is for programs, the command line and the web UI. What servers share with it is in `encoding/`. */
 const SERVERS = ['server/http', 'server/redis'];
+
+/** Its results own their bytes, unlike those of msgpackr. */
+const MESSAGE_PACK = 'src/platform/encoding/message-pack.ts';
 
 const IMPORT = /^(?:import|export)\b(?:[^'";=]*\bfrom)? '([^']+)'|\bimport\(\s*'([^']+)'/gm;
 const TYPE_IMPORT = /^import type [^;]*;/gm;
@@ -78,7 +81,8 @@ export function layerFindings(files: readonly SourceFile[]): Finding[] {
     const part = partOf(file.path);
     if (layerOf(part) === -1) return [`${file.path}: add ${part} to the layers in test/tidy/import-rules.ts`];
     return importsOf(file).flatMap((target) => {
-      const reason = objection(part, target);
+      const bypasses = /^msgpackr\b/.test(target) && file.path !== MESSAGE_PACK;
+      const reason = bypasses ? `use ${MESSAGE_PACK}` : objection(part, target);
       return reason === undefined ? [] : [`${file.path}: imports ${target}: ${reason}`];
     });
   });

@@ -1,9 +1,8 @@
-import { pack } from 'msgpackr';
 import { z } from 'zod';
 import type { ClusterState, Member, PartitionOwners } from '../../core/cluster/cluster-state.ts';
 import { type MemberNumber, type NodeId, nodeId, type Partition, partition as partitionAt } from '../../core/ids.ts';
 import type { Store } from '../../platform/contracts/ports.ts';
-import { unpackAs } from '../../platform/encoding/message-pack.ts';
+import { pack, unpackAs } from '../../platform/encoding/message-pack.ts';
 import type { RequestHandler } from '../../platform/rpc/incoming.ts';
 import { defineMethod } from '../../platform/rpc/method.ts';
 import type { CoordinatorDeps } from '../../replication/coordinator/coordinator-deps.ts';

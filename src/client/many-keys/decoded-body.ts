@@ -1,4 +1,4 @@
-import { unpack } from 'msgpackr';
+import { unpack } from '../../platform/encoding/message-pack.ts';
 import { badResponse, jsonOf, type NodeResponse } from '../requests/response.ts';
 
 /** The `Accept` of responses with values. A node sends JSON if MessagePack would alter them. */

@@ -9,7 +9,6 @@
  * without it was truncated.
  */
 
-import { pack, unpack } from 'msgpackr';
 import { z } from 'zod';
 import { DecodeError } from '../../core/bytes.ts';
 import type { CopyEpochs } from '../../core/cluster/bucket-deletion.ts';
@@ -17,6 +16,7 @@ import type { ClusterState } from '../../core/cluster/cluster-state.ts';
 import { epoch, type Partition, partition } from '../../core/ids.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import type { MetaChange } from '../../platform/contracts/ports.ts';
+import { pack, unpack } from '../../platform/encoding/message-pack.ts';
 import { decodeState, encodeState } from '../../replication/membership/raft-group/command-codec.ts';
 import type { Checksum32 } from '../../storage/devices.ts';
 import { BACKUP } from '../../storage/folder-format/identity.ts';

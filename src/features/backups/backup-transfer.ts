@@ -1,7 +1,7 @@
-import { pack } from 'msgpackr';
 import { DecodeError } from '../../core/bytes.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import type { MetaChange } from '../../platform/contracts/ports.ts';
+import { pack } from '../../platform/encoding/message-pack.ts';
 import { CatchUp } from '../../replication/membership/joining/catch-up.ts';
 import type { Checksum32, StateTable } from '../../storage/devices.ts';
 import { BACKUP, storedIdentity } from '../../storage/folder-format/identity.ts';

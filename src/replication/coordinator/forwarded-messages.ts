@@ -1,9 +1,9 @@
 /** What all forwarded requests share, whatever their bucket: the frame of their handler, and parts of their reply. */
 
-import { pack } from 'msgpackr';
 import { type ByteReader, ByteWriter, DecodeError } from '../../core/bytes.ts';
 import { epoch, memberNumber, type NodeId } from '../../core/ids.ts';
 import { ERROR_CODES, type ErrorDetails, StoreError } from '../../platform/contracts/errors.ts';
+import { pack } from '../../platform/encoding/message-pack.ts';
 import type { RequestHandler } from '../../platform/rpc/incoming.ts';
 import { Rejection } from '../../platform/rpc/transport/rejection.ts';
 import type { MembershipView } from '../membership/membership-view.ts';

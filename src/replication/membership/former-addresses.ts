@@ -1,9 +1,9 @@
-import { pack } from 'msgpackr';
 import { z } from 'zod';
 import type { Addresses } from '../../core/cluster/cluster-state.ts';
 import { type NodeId, nodeId } from '../../core/ids.ts';
 import type { ClusterConfig } from '../../platform/config/cluster-config.ts';
 import type { Logger, Store } from '../../platform/contracts/ports.ts';
+import { pack } from '../../platform/encoding/message-pack.ts';
 import { recordIn } from './raft-group/command-codec.ts';
 
 export const nodeAddress = z.object({

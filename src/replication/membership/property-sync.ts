@@ -10,7 +10,6 @@
  * 4. So the acknowledgement names the members that are not known to have the change.
  */
 
-import { pack } from 'msgpackr';
 import { z } from 'zod';
 import { type ByteReader, ByteWriter } from '../../core/bytes.ts';
 import type { BucketRecord } from '../../core/cluster/bucket-properties.ts';
@@ -18,7 +17,7 @@ import { type ClusterState, type QuorumDefaults, quorumDefaults } from '../../co
 import { type Epoch, epoch as epochOf, type NodeId } from '../../core/ids.ts';
 import { StoreError } from '../../platform/contracts/errors.ts';
 import { type Clock, endsWithin, sleep } from '../../platform/contracts/ports.ts';
-import { unpackAs } from '../../platform/encoding/message-pack.ts';
+import { pack, unpackAs } from '../../platform/encoding/message-pack.ts';
 import type { Calls } from '../../platform/rpc/calls.ts';
 import { defineMethod } from '../../platform/rpc/method.ts';
 import { type FailureDetector, HEARTBEAT_MS, SUSPECT_AFTER_MS } from './failure-detection/failure-detector.ts';

@@ -1,9 +1,9 @@
 /** The record that says whose a data folder is, and which releases can read it. */
 
-import { pack, unpack } from 'msgpackr';
 import type { NodeId } from '../../core/ids.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import type { MetaChange, Store } from '../../platform/contracts/ports.ts';
+import { pack, unpack } from '../../platform/encoding/message-pack.ts';
 
 export interface FolderFormat {
   readonly format: number;

@@ -1,11 +1,10 @@
-import { pack } from 'msgpackr';
 import { z } from 'zod';
 import { DecodeError, tryDecode } from '../../../core/bytes.ts';
 import type { Actor } from '../../../core/causality/dot.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
 import { decodedObjectKey, type NodeId, type ObjectKey } from '../../../core/ids.ts';
 import { sleep } from '../../../platform/contracts/ports.ts';
-import { unpackAs } from '../../../platform/encoding/message-pack.ts';
+import { pack, unpackAs } from '../../../platform/encoding/message-pack.ts';
 import type { RequestHandler } from '../../../platform/rpc/incoming.ts';
 import { defineMethod } from '../../../platform/rpc/method.ts';
 import { BACKLOG_POLL_MS } from '../../../platform/scheduling/pacer.ts';

@@ -1,7 +1,7 @@
-import { pack } from 'msgpackr';
 import type { CopyEpochs } from '../../../core/cluster/bucket-deletion.ts';
 import type { MemberNumber, Partition } from '../../../core/ids.ts';
 import type { MetaChange, Sequence, Store } from '../../../platform/contracts/ports.ts';
+import { pack } from '../../../platform/encoding/message-pack.ts';
 import { recordIn } from '../raft-group/command-codec.ts';
 
 /** Exists while the data folder lacks data. */

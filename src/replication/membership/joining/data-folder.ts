@@ -1,10 +1,10 @@
-import { pack } from 'msgpackr';
 import type { ClusterIdentity } from '../../../core/cluster/cluster-identity.ts';
 import type { Addresses, ClusterState, Member } from '../../../core/cluster/cluster-state.ts';
 import { membersBefore } from '../../../core/cluster/member-status.ts';
 import type { LogIndex, MemberNumber, NodeId } from '../../../core/ids.ts';
 import { FatalError } from '../../../platform/contracts/errors.ts';
 import type { MetaChange, Random, Store } from '../../../platform/contracts/ports.ts';
+import { pack } from '../../../platform/encoding/message-pack.ts';
 import { LATEST_FORMAT_VERSION, PROTOCOL_VERSION } from '../../../platform/rpc/protocol.ts';
 import {
   BACKUP,

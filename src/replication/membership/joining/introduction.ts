@@ -9,7 +9,6 @@
  * | a member that is gone for good  | `gone`, even if there is a later member of the same name                  |
  */
 
-import { pack } from 'msgpackr';
 import { z } from 'zod';
 import { DecodeError } from '../../../core/bytes.ts';
 import type { Addresses, ClusterState, WaitingNode } from '../../../core/cluster/cluster-state.ts';
@@ -19,7 +18,7 @@ import { raftId } from '../../../core/raft/types.ts';
 import type { ClusterConfig, NodeConfig } from '../../../platform/config/cluster-config.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { Logger } from '../../../platform/contracts/ports.ts';
-import { unpackAs } from '../../../platform/encoding/message-pack.ts';
+import { pack, unpackAs } from '../../../platform/encoding/message-pack.ts';
 import type { RequestHandler } from '../../../platform/rpc/incoming.ts';
 import { defineMethod } from '../../../platform/rpc/method.ts';
 import { nodeAddress } from '../former-addresses.ts';

@@ -1,4 +1,3 @@
-import { pack } from 'msgpackr';
 import { z } from 'zod';
 import { DecodeError } from '../../../core/bytes.ts';
 import { isGone } from '../../../core/cluster/member-status.ts';
@@ -7,7 +6,7 @@ import { invariant } from '../../../core/invariant.ts';
 import { raftId } from '../../../core/raft/types.ts';
 import { FatalError } from '../../../platform/contracts/errors.ts';
 import { sleep } from '../../../platform/contracts/ports.ts';
-import { unpackAs } from '../../../platform/encoding/message-pack.ts';
+import { pack, unpackAs } from '../../../platform/encoding/message-pack.ts';
 import type { RequestHandler } from '../../../platform/rpc/incoming.ts';
 import { defineMethod } from '../../../platform/rpc/method.ts';
 import { nodeAddress } from '../former-addresses.ts';

@@ -1,6 +1,5 @@
 /** Encodes Raft's log entries (commands) and snapshots (cluster state), which later releases read too. */
 
-import { pack, unpack } from 'msgpackr';
 import { z } from 'zod';
 import { ByteReader, ByteWriter, DecodeError } from '../../../core/bytes.ts';
 import {
@@ -17,6 +16,7 @@ import { invariant } from '../../../core/invariant.ts';
 import { LEVEL_WORDS } from '../../../core/quorum/quorum-spec.ts';
 import { FatalError, messageOf } from '../../../platform/contracts/errors.ts';
 import type { Store } from '../../../platform/contracts/ports.ts';
+import { pack, unpack } from '../../../platform/encoding/message-pack.ts';
 import { migrateClusterState } from '../../../storage/folder-format/migrations.ts';
 
 /** Fits the largest cluster that a configuration can describe. Retirements stay below half of it. */

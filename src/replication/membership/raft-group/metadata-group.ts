@@ -1,4 +1,3 @@
-import { pack } from 'msgpackr';
 import type { ByteReader } from '../../../core/bytes.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
 import { applyCommand } from '../../../core/cluster/apply-command.ts';
@@ -13,6 +12,7 @@ import { RaftNode } from '../../../core/raft/raft-node.ts';
 import type { Entry, RaftId, Snapshot, StoredState } from '../../../core/raft/types.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { Clock, Random, Store } from '../../../platform/contracts/ports.ts';
+import { pack } from '../../../platform/encoding/message-pack.ts';
 import type { Calls } from '../../../platform/rpc/calls.ts';
 import { defineMethod } from '../../../platform/rpc/method.ts';
 import { ConversionGate } from '../conversion-gate.ts';

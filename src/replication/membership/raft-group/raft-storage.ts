@@ -1,4 +1,3 @@
-import { pack, unpack } from 'msgpackr';
 import { DecodeError } from '../../../core/bytes.ts';
 import { applyCommand } from '../../../core/cluster/apply-command.ts';
 import type { ClusterState } from '../../../core/cluster/cluster-state.ts';
@@ -8,6 +7,7 @@ import { invariant } from '../../../core/invariant.ts';
 import type { Ready } from '../../../core/raft/raft-node.ts';
 import type { Entry, HardState, RaftId, Snapshot, StoredState } from '../../../core/raft/types.ts';
 import type { MetaChange, Sequence, Store } from '../../../platform/contracts/ports.ts';
+import { pack, unpack } from '../../../platform/encoding/message-pack.ts';
 import { cannotRead, decodeCommand, decodeState, recordIn } from './command-codec.ts';
 
 const HARD_STATE = 'raft/hard';

@@ -1,6 +1,6 @@
-import { pack } from 'msgpackr';
 import type { EntryId } from '../../../core/raft/types.ts';
 import type { Store } from '../../../platform/contracts/ports.ts';
+import { pack } from '../../../platform/encoding/message-pack.ts';
 import { recordIn } from './command-codec.ts';
 import { TERMS } from './raft-storage.ts';
 
