@@ -82,7 +82,7 @@ export interface IncarnationCommand {
   readonly attempts: readonly string[];
   readonly addresses: Addresses;
   readonly protocol: number;
-  /** Seconds since 1970. The leader adds it, once its folder has format 9. */
+  /** Seconds since 1970. The leader adds it. Legacy: missing before folder format 9. */
   readonly time?: number;
 }
 

@@ -13,8 +13,9 @@ import { timestampMs } from '../causality/timestamp.ts';
 import { isCrdtEntry, isLinearizable, isPlain } from '../versions/encoded-version.ts';
 import type { EncodedReceipt } from '../versions/receipt.ts';
 import { withHead } from '../versions/version.ts';
+import { RECEIPTS_MS } from './receipt-quotas.ts';
 import { receiptTombstone } from './receipt-tombstone.ts';
-import { lostReceipts, receiptsLifeMs, receiptsStillDue } from './receipts.ts';
+import { lostReceipts, receiptsStillDue } from './receipts.ts';
 
 const NONE: readonly Uint8Array[] = [];
 
@@ -42,4 +43,4 @@ const isValue = ({ version }: Sibling): boolean => !isCrdtEntry(version) && !isL
 /**
  * When a receipt may go. That counts from its write and not from now, or owners would renew each other's tombstones.
  */
-const endMsOf = (receipt: EncodedReceipt): number => timestampMs(receipt.timestamp) + receiptsLifeMs([receipt]);
+const endMsOf = (receipt: EncodedReceipt): number => timestampMs(receipt.timestamp) + RECEIPTS_MS;

@@ -1,9 +1,8 @@
 /**
- * How many receipts a write inherits. Each receipt counts towards the quota of its origin, and one with a mark towards
- * that of its mark too. It stays if either quota has room for it.
+ * How many receipts a write inherits. All count towards one quota, and those with a mark towards a second one too. A
+ * receipt stays if either quota has room for it.
  *
- * The receipts alone decide that, and no clock or setting, so all owners agree on it. That includes owners of release
- * 0.13.0: no node makes a timed mark while one of those is a member.
+ * The receipts alone decide that, and no clock or setting, so all owners agree on it.
  */
 
 import { compareDots } from '../causality/dot.ts';
@@ -22,66 +21,50 @@ export const RECEIPTS_MS = 600_000;
  */
 export const RETRIES_MAX = 1000;
 
-/** Legacy: the quota of the marks of release 0.13.0. */
-const COUNTED_MARKS_KEPT = 64;
+const QUOTAS = { latest: RECEIPTS_KEPT, marked: RETRIES_MAX };
 
-/** Legacy: all but `client` and `timed` can go once no upgrade starts from release 0.13.0. */
-const QUOTAS = {
-  client: RECEIPTS_KEPT,
-  timed: RETRIES_MAX,
-  counted: COUNTED_MARKS_KEPT,
-  generated: RECEIPTS_KEPT,
-  hedge: COUNTED_MARKS_KEPT,
-};
+type Quota = keyof typeof QUOTAS;
 
-type Sort = keyof typeof QUOTAS;
-
-const originOf = (receipt: EncodedReceipt): Sort => (receipt.isGenerated ? 'generated' : 'client');
-
-function markOf(receipt: EncodedReceipt): Sort | undefined {
-  if (!receipt.isRetry) return undefined;
-  if (receipt.isGenerated) return 'hedge';
-  return receipt.isTimed ? 'timed' : 'counted';
-}
+/** Legacy: releases up to 0.13.0 named the puts that they forwarded. Such a receipt is kept like that of a retry. */
+const isMarked = (receipt: EncodedReceipt): boolean => receipt.isRetry || receipt.isGenerated;
 
 /** Counts the receipts of a key, the latest first. */
 export class ReceiptQuotas {
-  private readonly counts = { client: 0, timed: 0, counted: 0, generated: 0, hedge: 0 };
+  private readonly counts = { latest: 0, marked: 0 };
   /** For each full quota, the receipt that has filled it. */
-  private readonly last: Partial<Record<Sort, EncodedReceipt>> = {};
-  private latestTimed: EncodedReceipt | undefined;
+  private readonly last: Partial<Record<Quota, EncodedReceipt>> = {};
+  private latestRetry: EncodedReceipt | undefined;
 
   /** `extra` is added to each quota. */
   constructor(private readonly extra = 0) {}
 
   /** Counts the next receipt, and returns whether it stays. */
   admit(receipt: EncodedReceipt): boolean {
-    const mark = markOf(receipt);
-    if (mark === 'timed') this.latestTimed ??= receipt;
-    const isAmongMarked = mark !== undefined && (this.count(mark, receipt) || this.isRecentRetry(receipt));
-    return this.count(originOf(receipt), receipt) || isAmongMarked;
+    if (receipt.isRetry) this.latestRetry ??= receipt;
+    const isAmongMarked = isMarked(receipt) && (this.count('marked', receipt) || this.isRecentRetry(receipt));
+    return (!receipt.isGenerated && this.count('latest', receipt)) || isAmongMarked;
   }
 
-  /** Whether the counted receipts leave no room for this one. Only marks of its own sort evict a mark. */
+  /** Whether the counted receipts leave no room for this one. Only marks evict a mark. */
   evicts(receipt: EncodedReceipt): boolean {
-    const last = this.last[markOf(receipt) ?? originOf(receipt)];
+    const last = this.last[isMarked(receipt) ? 'marked' : 'latest'];
     return last !== undefined && compareReceipts(last, receipt) >= 0 && !this.isRecentRetry(receipt);
   }
 
-  private count(sort: Sort, receipt: EncodedReceipt): boolean {
-    const room = QUOTAS[sort] + this.extra - this.counts[sort]++;
-    if (room === 1) this.last[sort] = receipt;
+  private count(quota: Quota, receipt: EncodedReceipt): boolean {
+    const room = QUOTAS[quota] + this.extra - this.counts[quota]++;
+    if (room === 1) this.last[quota] = receipt;
     return room > 0;
   }
 
   private isRecentRetry(receipt: EncodedReceipt): boolean {
-    const { latestTimed } = this;
-    return latestTimed !== undefined && isRecentRetry(receipt, timestampMs(latestTimed.timestamp));
+    const { latestRetry } = this;
+    return latestRetry !== undefined && isRecentRetry(receipt, timestampMs(latestRetry.timestamp));
   }
 }
 
 export const isRecentRetry = (receipt: EncodedReceipt, nowMs: number): boolean =>
-  receipt.isTimed && timestampMs(receipt.timestamp) + RECEIPTS_MS > nowMs;
+  receipt.isRetry && timestampMs(receipt.timestamp) + RECEIPTS_MS > nowMs;
 
 export const compareReceipts = (a: EncodedReceipt, b: EncodedReceipt): number =>
   a.timestamp - b.timestamp || (a.timestamp === NO_TIMESTAMP ? 0 : compareDots(a.dot, b.dot));

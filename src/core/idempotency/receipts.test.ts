@@ -5,18 +5,16 @@ import { timestampAt } from '../causality/timestamp.ts';
 import { EncodedReceipt, GENERATED_PREFIX } from '../versions/receipt.ts';
 import { keptUntilSpent, latestReceipts, lostReceipts, withoutReceiptsOf } from './receipts.ts';
 
-/** Only release 0.13.0 makes the last two, and `counted` is the mark of a retry until all members are upgraded. */
-const SORTS = ['client', 'timed', 'counted', 'forwarded', 'hedge'] as const;
+/** `forwarded`: a put that a release up to 0.13.0 has named. */
+const SORTS = ['client', 'retry', 'forwarded'] as const;
 type Sort = (typeof SORTS)[number];
 
 const TEN_MINUTES_MS = 600_000;
 
 function receipt(sort: Sort, ms: number): EncodedReceipt {
-  const isGenerated = sort === 'forwarded' || sort === 'hedge';
   return EncodedReceipt.of({
-    idempotencyKey: isGenerated ? `${GENERATED_PREFIX}2 ${ms}` : `${ms}`,
-    isRetry: sort !== 'client' && sort !== 'forwarded',
-    isTimed: sort === 'timed',
+    idempotencyKey: sort === 'forwarded' ? `${GENERATED_PREFIX}2 ${ms}` : `${ms}`,
+    isRetry: sort === 'retry',
     ...{ tag: 0, dot: dotOf(1, 1, ms), timestamp: timestampAt(ms) },
   });
 }
@@ -32,17 +30,15 @@ function verdicts(old: EncodedReceipt, receipts: readonly EncodedReceipt[]): rea
 }
 
 const EVICTED_AFTER: Record<Sort, Partial<Record<Sort, number>>> = {
-  client: { client: 8, timed: 8, counted: 8 },
-  timed: { timed: 1000 },
-  counted: { counted: 64 },
-  forwarded: { forwarded: 8, hedge: 8 },
-  hedge: { hedge: 64 },
+  client: { client: 8, retry: 8 },
+  retry: { retry: 1000, forwarded: 1000 },
+  forwarded: { retry: 1000, forwarded: 1000 },
 };
 
 it.each(SORTS.flatMap((sort) => SORTS.map((other) => [sort, other] as const)))(
   'a writer and an owner agree on when the old receipt of a %s write is evicted by %s writes',
   (sort, other) => {
-    for (const count of [7, 8, 63, 64, 999, 1000]) {
+    for (const count of [7, 8, 999, 1000]) {
       const isEvicted = count >= (EVICTED_AFTER[sort][other] ?? Infinity);
       const receipts = later(other, count, TEN_MINUTES_MS);
       expect(verdicts(receipt(sort, 1), receipts), `after ${count}`).toEqual([isEvicted, isEvicted]);
@@ -54,13 +50,13 @@ describe('beyond the limit, as when two owners have accepted retries concurrentl
   it.each([
     [TEN_MINUTES_MS - 1, false],
     [TEN_MINUTES_MS, true],
-  ])('a timed mark that is %i ms older than the latest is evicted: %s', (ageMs, isEvicted) => {
-    const receipts = later('timed', 2000, 1 + ageMs - 2000);
-    expect(verdicts(receipt('timed', 1), receipts)).toEqual([isEvicted, isEvicted]);
+  ])('a mark that is %i ms older than the latest is evicted: %s', (ageMs, isEvicted) => {
+    const receipts = later('retry', 2000, 1 + ageMs - 2000);
+    expect(verdicts(receipt('retry', 1), receipts)).toEqual([isEvicted, isEvicted]);
   });
 
   it('the order in which siblings are joined does not matter', () => {
-    const [a = [], b = [], c = []] = [1, 300_000, 600_300].map((afterMs) => later('timed', 700, afterMs));
+    const [a = [], b = [], c = []] = [1, 300_000, 600_300].map((afterMs) => later('retry', 700, afterMs));
     const all = latestReceipts([a, b, c]);
     expect(all).toHaveLength(1400);
     expect(latestReceipts([latestReceipts([a, b]), c])).toEqual(all);
@@ -69,7 +65,7 @@ describe('beyond the limit, as when two owners have accepted retries concurrentl
 });
 
 it('finds the receipts that no holder has, in lists of any length and order', () => {
-  const anyList = fc.shuffledSubarray(later('timed', 60));
+  const anyList = fc.shuffledSubarray(later('retry', 60));
   fc.assert(
     fc.property(anyList, fc.array(anyList, { maxLength: 2 }), (wanted, lists) => {
       const holders = lists.map((receipts) => ({ receipts }));
@@ -79,18 +75,11 @@ it('finds the receipts that no holder has, in lists of any length and order', ()
 });
 
 it('all receipts can be spent, except the latest eight with the name of a client', () => {
-  const [generated, retries] = [later('forwarded', 3), later('timed', 12)];
+  const [generated, retries] = [later('forwarded', 3), later('retry', 12)];
   expect(keptUntilSpent([...generated, ...retries])).toEqual([...generated, ...retries.slice(8)]);
 });
 
-it.each([
-  ['timed', 'client', 'counted'],
-  ['counted', 'client', 'hedge'],
-  ['hedge', 'forwarded', 'timed'],
-] as const)(
-  'a %s mark alone keeps its receipt among %s writes, and any number of %s writes',
-  (sort, unmarked, other) => {
-    const old = receipt(sort, 1);
-    expect(latestReceipts([later(other, 1100, 10), later(unmarked, 8), [old]])).toContain(old);
-  },
-);
+it.each(['retry', 'forwarded'] as const)('the receipt of a %s write stays behind any number of others', (sort) => {
+  const old = receipt(sort, 1);
+  expect(latestReceipts([later('client', 1100), [old]])).toContain(old);
+});

@@ -6,7 +6,7 @@
  * {@link RECEIPTS_KEPT}. So a key remembers the writes whose value is still there, and the latest 8 others.
  *
  * An earlier attempt of a write may be stored at an owner that is paused or cut off, and arrive after any number of later
- * writes. So the receipt of a retry has a *mark*, which keeps it for {@link RECEIPTS_MS} however many others follow it
+ * writes. So the receipt of a retry has a *mark*, which keeps it for 10 minutes however many others follow it
  * (rule retries-stay-remembered). `./receipt-quotas.ts` has the limits.
  *
  * Why does a write inherit these receipts even after that time? The owner with the earlier attempt may bring it any time
@@ -25,31 +25,12 @@
 
 import { sameDot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
-import { TIMEOUT_MS_MAX } from '../timeout.ts';
 import { isPlain } from '../versions/encoded-version.ts';
 import { withTimestamp } from '../versions/legacy-receipts.ts';
 import { type EncodedReceipt, NO_RECEIPTS } from '../versions/receipt.ts';
 import { type HeadWithReceipts, headWithReceipts, ownReceipt, withHead } from '../versions/version.ts';
-import { timeoutMsOfForwarded } from './forwarded-name.ts';
 import { ReceiptNames } from './receipt-names.ts';
-import {
-  compareReceipts,
-  isRecentRetry,
-  RECEIPTS_KEPT,
-  RECEIPTS_MS,
-  RETRIES_MAX,
-  ReceiptQuotas,
-} from './receipt-quotas.ts';
-
-/** How long a tombstone must keep these receipts. */
-export function receiptsLifeMs(receipts: readonly EncodedReceipt[]): number {
-  const lifeMs = (one: EncodedReceipt) => (one.isGenerated ? timeoutMsOfForwarded(one.idempotencyKey) : RECEIPTS_MS);
-  return receipts.reduce((ms, one) => Math.max(ms, lifeMs(one)), 0);
-}
-
-/** For how long copies of these writes may be in flight. A client's name does not tell the timeout. */
-export const inFlightMs = (receipts: readonly EncodedReceipt[]): number =>
-  Math.min(TIMEOUT_MS_MAX, receiptsLifeMs(receipts));
+import { compareReceipts, isRecentRetry, RECEIPTS_KEPT, RETRIES_MAX, ReceiptQuotas } from './receipt-quotas.ts';
 
 export interface ReceiptHolder extends Pick<HeadWithReceipts, 'timestamp' | 'receipts'> {
   readonly sibling: Pick<Sibling, 'dot'>;
@@ -84,7 +65,7 @@ export function latestReceipts(
   return receipts;
 }
 
-/** The receipts that a key must not lose: those of its latest write, and the quota of each sort before. */
+/** The receipts that a key must not lose: those of its latest write, and the quotas before. */
 export const receiptsStillDue = (holders: readonly ReceiptHolder[]): ReceiptNames =>
   new ReceiptNames(latestReceipts(holders.map(timestamped), new ReceiptQuotas(1)));
 

@@ -19,8 +19,9 @@ import { compareDots, type Dot } from '../causality/dot.ts';
 import type { Siblings } from '../causality/sibling-list.ts';
 import { NO_SIBLINGS } from '../causality/sibling-list.ts';
 import { type Timestamp, timestampMs } from '../causality/timestamp.ts';
+import { RECEIPTS_MS } from '../idempotency/receipt-quotas.ts';
 import { receiptTombstone } from '../idempotency/receipt-tombstone.ts';
-import { hasReceipt, receiptsLifeMs, receiptsStillDue, withoutReceiptsOf } from '../idempotency/receipts.ts';
+import { hasReceipt, receiptsStillDue, withoutReceiptsOf } from '../idempotency/receipts.ts';
 import { isLinearizable } from '../versions/encoded-version.ts';
 import type { EncodedReceipt } from '../versions/receipt.ts';
 import { valuesIn } from '../versions/sibling-stats.ts';
@@ -91,7 +92,7 @@ function tombstoneBetween(
     replaced: loser,
     survivors: [winner],
     rank: Math.max(loser.rank, winner.rank - 1) as Timestamp,
-    expiresMs: Math.max(Math.floor(nowMs), timestampMs(loser.timestamp)) + receiptsLifeMs(receipts),
+    expiresMs: Math.max(Math.floor(nowMs), timestampMs(loser.timestamp)) + RECEIPTS_MS,
     receipts,
   });
 }

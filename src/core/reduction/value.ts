@@ -2,8 +2,10 @@ import { compareDots } from '../causality/dot.ts';
 import type { Sibling, Siblings } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt, timestampMs } from '../causality/timestamp.ts';
 import type { Touch } from '../causality/touch.ts';
-import { areReceiptsInherited, inFlightMs, receiptsLifeMs } from '../idempotency/receipts.ts';
+import { RECEIPTS_MS } from '../idempotency/receipt-quotas.ts';
+import { areReceiptsInherited } from '../idempotency/receipts.ts';
 import { losersAmong } from '../races/rank.ts';
+import { TIMEOUT_MS_MAX } from '../timeout.ts';
 import { type ExpiryResult, type IsStable, LWW_FOREVER, type SiblingKind } from '../versions/kind.ts';
 import {
   encodeVersion,
@@ -34,9 +36,9 @@ function reduce(siblings: Siblings, lwwUntil: Timestamp): Siblings {
 
 /** Keeps a losing write's receipts, unless later versions have them. Otherwise a retry would win as a new write. */
 function tombstoneOfLoser(lost: SiblingWithHead, later: readonly SiblingWithHead[]): Siblings {
-  const { sibling, timestamp, isTombstone, touch, receipts } = lost;
+  const { sibling, timestamp, isTombstone, touch } = lost;
   if (areReceiptsInherited(lost, later)) return [];
-  const expiresMs = timestampMs(timestamp) + receiptsLifeMs(receipts);
+  const expiresMs = timestampMs(timestamp) + RECEIPTS_MS;
   // The tombstone must have no touch, or a later touch could restore the value (see ../causality/touch.ts).
   return [isTombstone && touch === undefined ? sibling : tombstoneOf(sibling, undefined, expiresMs)];
 }
@@ -100,7 +102,7 @@ function withoutExpired(
     if (!isDead) return [sibling];
     const touch = head.touch ?? (hasTouches ? { timestamp: NO_TIMESTAMP, dot: sibling.dot } : undefined);
     if (head.expiresMs !== undefined && !head.isTombstone && head.receipts.length > 0)
-      return [tombstoneOf(sibling, touch, head.expiresMs + receiptsLifeMs(head.receipts))];
+      return [tombstoneOf(sibling, touch, head.expiresMs + RECEIPTS_MS)];
     const wasTouched = head.touch !== undefined && head.touch.timestamp !== NO_TIMESTAMP;
     const awaitsTouch = (hasTouches || wasTouched) && mayHaveMissedTouch(head, isStable);
     if (sibling !== masking && !awaitsTouch && canDrop(head, lwwUntil, isStable)) return [];
@@ -116,7 +118,7 @@ function withoutExpired(
 function canDrop(head: HeadWithReceipts, lwwUntil: Timestamp, isStable: IsStable): boolean {
   const { timestamp, expiresMs, receipts } = head;
   if (expiresMs !== undefined && receipts.length > 0)
-    return isStable(timestampAt(expiresMs), undefined, inFlightMs(receipts));
+    return isStable(timestampAt(expiresMs), undefined, TIMEOUT_MS_MAX);
   // Legacy: the delete with which 0.5.0 takes a duplicate back. No write is older.
   if (timestamp === NO_TIMESTAMP) return true;
   return timestamp > lwwUntil || isStable(timestamp);

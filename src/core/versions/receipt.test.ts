@@ -15,8 +15,7 @@ const anyReceipt = fc.record({
   timestamp: fc.oneof(fc.constant(0), fc.maxSafeNat()).map((timestamp) => timestamp as Timestamp),
 });
 const anyRetry = anyReceipt.map(({ sum: _, ...fields }) => ({ ...fields, isRetry: true }));
-const anyTimedRetry = anyRetry.map((fields) => ({ ...fields, isTimed: true }));
-const anyReceipts = fc.array(fc.oneof(anyReceipt, anyRetry, anyTimedRetry), { minLength: 1 });
+const anyReceipts = fc.array(fc.oneof(anyReceipt, anyRetry), { minLength: 1 });
 
 function encoded(receipts: readonly EncodedReceipt[]): Uint8Array {
   const out = new ByteWriter();
@@ -76,4 +75,10 @@ it('accepts exactly the dots and timestamps that their own decoders accept', () 
     }),
     { numRuns: runs(2000) },
   );
+});
+
+it('reads the mark of folder format 8 as that of a retry', () => {
+  const [name, tag, mark, dot, timestamp] = [[1, 97], [7, 0, 0, 0], [0, 2], [1, 2, 3], [9]];
+  const [stored] = read(Uint8Array.from([1, name, tag, mark, dot, timestamp].flat()));
+  expect(stored?.decode()).toMatchObject({ idempotencyKey: 'a', tag: 7, isRetry: true, timestamp: 9 });
 });

@@ -17,8 +17,6 @@ export interface Receipt {
   readonly sum?: number | undefined;
   /** The mark: an earlier attempt or copy may have been applied. Only in eventual buckets, since folder format 8. */
   readonly isRetry?: boolean | undefined;
-  /** The mark keeps the receipt for a time, and not only for a number of later marks. Since folder format 9. */
-  readonly isTimed?: boolean | undefined;
   readonly dot: Dot;
   /** When the coordinator accepted the write. `NO_TIMESTAMP` if no node knows that any more. */
   readonly timestamp: Timestamp;
@@ -34,9 +32,10 @@ const TAG_BYTES = 4;
  */
 const HAS_EXTRA = 0;
 /** A mark stands in place of the sign of a sum, and no number follows it. */
-const COUNTED_MARK = 2;
-const TIMED_MARK = 3;
-const isMark = (byte: number | undefined): boolean => byte === COUNTED_MARK || byte === TIMED_MARK;
+const MARK = 3;
+/** Legacy: the mark of folder format 8. */
+const FORMER_MARK = 2;
+const isMark = (byte: number | undefined): boolean => byte === MARK || byte === FORMER_MARK;
 /** {@link HAS_EXTRA}, and the sign or the mark. */
 const EXTRA_PREFIX_BYTES = 2;
 const scratch = new ByteWriter();
@@ -55,11 +54,11 @@ export class EncodedReceipt implements Receipt {
     readonly end: number,
   ) {}
 
-  static of({ idempotencyKey, tag, sum, isRetry, isTimed, dot, timestamp }: Receipt): EncodedReceipt {
+  static of({ idempotencyKey, tag, sum, isRetry, dot, timestamp }: Receipt): EncodedReceipt {
     const tagAt = scratch.reset().string(idempotencyKey).length;
     scratch.u32(tag);
     if (sum !== undefined) scratch.u8(HAS_EXTRA).signed(sum);
-    else if (isRetry) scratch.u8(HAS_EXTRA).u8(isTimed ? TIMED_MARK : COUNTED_MARK);
+    else if (isRetry) scratch.u8(HAS_EXTRA).u8(MARK);
     writeDot(scratch, dot);
     const bytes = scratch.varint(timestamp).copy();
     return new EncodedReceipt(bytes, 0, tagAt, bytes.length);
@@ -82,11 +81,6 @@ export class EncodedReceipt implements Receipt {
   get isRetry(): boolean {
     const at = this.tagAt + TAG_BYTES;
     return this.bytes[at] === HAS_EXTRA && isMark(this.bytes[at + 1]);
-  }
-
-  get isTimed(): boolean {
-    const at = this.tagAt + TAG_BYTES;
-    return this.bytes[at] === HAS_EXTRA && this.bytes[at + 1] === TIMED_MARK;
   }
 
   get dot(): Dot {
@@ -134,8 +128,7 @@ export class EncodedReceipt implements Receipt {
   }
 
   decode(): Receipt {
-    const { idempotencyKey, tag, sum, isRetry, isTimed, dot, timestamp } = this;
-    if (isTimed) return { idempotencyKey, tag, isRetry, isTimed, dot, timestamp };
+    const { idempotencyKey, tag, sum, isRetry, dot, timestamp } = this;
     if (isRetry) return { idempotencyKey, tag, isRetry, dot, timestamp };
     return sum !== undefined ? { idempotencyKey, tag, sum, dot, timestamp } : { idempotencyKey, tag, dot, timestamp };
   }

@@ -2,9 +2,8 @@ import type { Partition } from '../../core/ids.ts';
 import type { Logger } from '../../platform/contracts/ports.ts';
 import { CallBatcher } from '../../platform/rpc/call-batcher.ts';
 import type { CoordinatorDeps } from '../../replication/coordinator/coordinator-deps.ts';
-import type { DataFolder } from '../../replication/membership/joining/data-folder.ts';
 import { Acceptors } from './acceptor/acceptors.ts';
-import { FIRST_WITH_REPLIES, KeptReplies } from './acceptor/kept-replies.ts';
+import { KeptReplies } from './acceptor/kept-replies.ts';
 import { KeyHistories } from './acceptor/key-histories.ts';
 import { servePaxos } from './acceptor/paxos-messages.ts';
 import { PromiseStore } from './acceptor/promise-store.ts';
@@ -32,7 +31,6 @@ interface Deps
   extends CoordinatorDeps,
     Pick<LinearizableDeps, 'versions' | 'valueBytes' | 'readUpdate' | 'checksum32'> {
   readonly logger: Logger;
-  readonly folder: Pick<DataFolder, 'hasFormat'>;
   readonly onFatal: (error: Error) => void;
   /** Pages are stored on the same quorums as versions, so collections need to know the acceptors. */
   collectionsOn(acceptorCalls: AcceptorCalls): CollectionValues;
@@ -43,7 +41,7 @@ export function createLinearizable(core: Deps) {
   const { clock, random, store, hlc, calls, peerClocks } = core;
   const promises = new PromiseStore(store, hlc);
   const histories = new KeyHistories();
-  const keptReplies = new KeptReplies(clock, () => core.folder.hasFormat(FIRST_WITH_REPLIES));
+  const keptReplies = new KeptReplies(clock);
   const chunks = new ChunkStore(core);
   const archive = new ReceiptArchive({ ...core, chunks, onIncomplete: (key) => chunkRepair.add(key) });
   const chunkRepair: ChunkRepair = new ChunkRepair({ ...core, chunks, archive });

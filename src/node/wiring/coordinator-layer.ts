@@ -28,15 +28,11 @@ import type { ReplicaLayer } from './replica-layer.ts';
 
 export type CoordinatorLayer = ReturnType<typeof createCoordinatorLayer>;
 
-/** The folder format from which all members know the flag of repairs that can wait. */
-const FIRST_WITH_CAN_WAIT = 9;
-
 /** The components that coordinate the requests of clients. */
 export function createCoordinatorLayer(base: NodeBase, replica: ReplicaLayer, calls: Calls) {
   const { self, clock } = base.common;
   const { fallback, versions, summaries, ingest } = replica;
-  const knowsCanWait = () => base.membership.folder.hasFormat(FIRST_WITH_CAN_WAIT);
-  const readRepairs = new ReadRepairs({ self, calls, clock, ingest, knowsCanWait });
+  const readRepairs = new ReadRepairs({ self, calls, clock, ingest });
   const { deps, distances } = createSharedDeps(base, replica, calls);
   const storing = { ...deps, fallback, summaries, readChannels: readChannels(deps, readRepairs) };
   const eventual: EventualDeps = {

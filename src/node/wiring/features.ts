@@ -26,7 +26,6 @@ export function createFeatures(
   const linearizable = createLinearizable({
     ...deps,
     logger: common.logger,
-    folder: membership.folder,
     checksum32: ports.checksum32,
     onFatal: ports.onFatal,
     collectionsOn: collections.valuesOn,

@@ -72,9 +72,6 @@ export function serveReplicas({ common, ports }: NodeBase, replica: ReplicaLayer
   replica.recovery.serve(calls);
 }
 
-/** The folder format from which the receipt of a retry is kept for a time. */
-const FIRST_WITH_TIMED_MARKS = 9;
-
 function createReplicas({ config, ports, membership, common, nowMs }: NodeBase, hooks: Hooks) {
   const { observer, onUnsentDelete, withoutSpent } = hooks;
   const { self, store, currentView, servingState } = common;
@@ -92,7 +89,6 @@ function createReplicas({ config, ports, membership, common, nowMs }: NodeBase, 
     lwwUntil: lwwUntilOf,
     receiptMs: config.timeouts.idempotencyMs,
     objectBytes: config.limits.objectBytes,
-    hasTimedMarks: () => membership.folder.hasFormat(FIRST_WITH_TIMED_MARKS),
     withoutSpent,
   });
   const replicas = new Replicas({

@@ -13,7 +13,6 @@
  * `nonce` belongs to one run of the caller's process, `id` to one call of that run. A request carries the time that
  * remains, rounded down, since clocks differ. `deadlineMs` is on the receiver's monotonic clock, for messages that must
  * not take effect late. `marked` wraps every message of a node, and announces the format of its data folder.
- * Release 0.13.0 sends no mark while its folder has a format before 6.
  */
 
 import type { ByteReader, ByteWriter } from '../../core/bytes.ts';
@@ -21,11 +20,11 @@ import { ERROR_CODES, type PeerError, SUBCODES } from '../contracts/errors.ts';
 
 export const ENVELOPE = { notice: 0, request: 1, reply: 2, failure: 3, due: 4 } as const;
 
-const MARKED_FORMATS = { least: 6, latest: 10 } as const;
+const MARKED_FORMATS = { least: 8, latest: 10 } as const;
 
-/** Announces the format of the sender's data folder, if that has a mark. */
+/** Announces the format of the sender's data folder. */
 export function writeFormatMark(writer: ByteWriter, format: number): ByteWriter {
-  return format < MARKED_FORMATS.least ? writer : writer.u8(format - 1);
+  return writer.u8(format - 1);
 }
 
 /** The folder format that this first byte of an envelope announces. Undefined if it is no such mark. */

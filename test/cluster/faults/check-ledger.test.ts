@@ -38,16 +38,6 @@ describe('an acknowledged put that is gone', () => {
     expect(found([write('a', 0), write('b', 10)], ['b'])).toEqual(['lost']);
   });
 
-  it('is not lost when a later blind put was hedged, and its answer names nothing', () => {
-    const hedged = { isHedged: true };
-    expect(found([write('a', 0), blind('b', 10, hedged)], ['b'])).toEqual([]);
-    expect(found([write('a', 0), blind('b', 10)], ['b'])).toEqual(['lost']);
-    expect(found([blind('b', 0, hedged), write('a', 10)], ['b'])).toEqual(['lost']);
-    expect(found([write('a', 0), write('c', 0), blind('b', 10, { ...hedged, replaced: ['c'] })], ['b'])).toEqual([
-      'lost',
-    ]);
-  });
-
   it('is lost when only some nodes still show it', () => {
     const showings = [showing('n1', 'a'), showing('n2')];
     expect(checkKey(history([write('a', 0)]), showings, LATE_MS).map(({ kind }) => kind)).toEqual([

@@ -231,9 +231,8 @@ function isAcknowledged(write: Write): write is Acknowledged {
 function isToldOf(blind: Write, other: Write): boolean {
   const isRanked = ({ kind, isBlind, readFrom = [] }: Write): boolean =>
     kind === 'put' && isBlind && readFrom.length > 0;
-  const mayWin = other.isHedged === true || (isRanked(blind) && isRanked(other));
-  const mayBeRepeat = blind.isHedged === true && blind.replaced.length === 0;
-  return isAcknowledged(blind) && isAcknowledged(other) && !mayWin && !mayBeRepeat;
+  const mayWin = isRanked(blind) && isRanked(other);
+  return isAcknowledged(blind) && isAcknowledged(other) && !mayWin;
 }
 
 /** Whether the blind write was acknowledged, and began when the value had been. */

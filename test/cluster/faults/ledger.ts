@@ -31,12 +31,10 @@ export interface Write {
   readonly heldBy?: readonly string[];
   /** The nodes whose summaries fixed it. */
   readonly readFrom?: readonly string[];
-  /** A node of the previous release has sent it to several coordinators, so it may have other dots than the one that was told. */
-  readonly isHedged?: boolean;
 }
 
 /** What the answer to an acknowledged write says of it. */
-export interface Told extends Pick<Write, 'readFrom' | 'isHedged'> {
+export interface Told extends Pick<Write, 'readFrom'> {
   /** Its own dot: what contexts call it. */
   readonly dot: string;
   /** Whether the answer's context has another dot: a blind write has replaced that, or found it replaced. */

@@ -32,7 +32,7 @@ export class EventualWorkload implements Workload {
     const { ledger } = this;
     const surprised = (text: string): void => void findings.surprises.push(text);
     const shared = new SharedKeys();
-    const deps = { cluster, ledger, shared, surprised, runsPrevious: (id: string) => cluster.runsOtherProgram(id) };
+    const deps = { cluster, ledger, shared, surprised };
     this.clients = Array.from(
       { length: CLIENTS },
       (_, i) => new StoreClient(`c${i + 1}`, { ...deps, dice: new Dice(seed * CLIENTS + i + 1) }),

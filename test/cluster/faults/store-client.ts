@@ -28,8 +28,6 @@ export interface ClientDeps {
   readonly surprised: (text: string) => void;
   /** Given: what fails is sent once more, to another node, and this is told when that fails too. */
   readonly failedTwice?: (text: string) => void;
-  /** Whether the node runs release 0.13.0, which counts fallbacks by default, and hedges forwarded puts. */
-  readonly runsPrevious?: (node: string) => boolean;
   /** What writes demand that may go to fallbacks. Left out: one of both. */
   readonly w?: Quorum;
 }
@@ -67,7 +65,6 @@ export class StoreClient {
   private readonly onceKeys: string[] = [];
   private written = 0;
   private lastAsked = '';
-  private askedPrevious = false;
 
   constructor(
     private readonly name: string,
@@ -151,7 +148,7 @@ export class StoreClient {
     const answer = await this.ask(key, query, sent, isRetry).catch((error: unknown) => error);
     const outcome = outcomeOf(answer);
     const isTold = outcome === 'acknowledged' && isAnswer(answer) && isShared(key);
-    ended(outcome ?? 'unknown', isTold ? toldBy(answer, this.askedPrevious) : undefined);
+    ended(outcome ?? 'unknown', isTold ? toldBy(answer) : undefined);
     if (write.isBlind && isShared(key) && (outcome ?? 'unknown') === 'unknown') this.deps.shared.leave(key);
     if (outcome === undefined && isAnswer(answer)) this.deps.surprised(describe(method, answer));
     if (outcome !== 'acknowledged' || !isAnswer(answer)) {
@@ -186,12 +183,10 @@ export class StoreClient {
     if (isRetry) await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
     const timeoutMs = isRetry ? RETRY_MS_MAX : REQUEST_MS_MAX / dice.pick([4, 2, 1]);
     this.lastAsked = dice.pick(cluster.ids.filter((id) => !isRetry || id !== this.lastAsked));
-    this.askedPrevious = this.deps.runsPrevious?.(this.lastAsked) === true;
-    const strictly = this.askedPrevious && isStrict(key) ? '&sloppy=false' : '';
     const port = cluster.httpPort(this.lastAsked);
     const options = { ...sent, agent: this.agent, withinMs: timeoutMs + GIVE_UP_MS };
     try {
-      return await send(port, `/v1/kv/${BUCKET}/${key}?${query}${strictly}&timeout=${timeoutMs}ms`, options);
+      return await send(port, `/v1/kv/${BUCKET}/${key}?${query}&timeout=${timeoutMs}ms`, options);
     } catch (error) {
       if (isRetry && isRefusal(error)) return this.ask(key, query, sent, isRetry);
       throw error;
@@ -279,7 +274,7 @@ interface Explained {
 }
 
 /** What the answer to an acknowledged write tells of it, when it was asked for with `explain=true`. */
-function toldBy(answer: Answer, mayHedge: boolean): Told {
+function toldBy(answer: Answer): Told {
   const { dot, read = [], coordinators, replicas } = jsonOf(answer) as unknown as Explained;
   const coordinator = coordinators.at(-1)?.node;
   if (coordinator === undefined) throw new Error(`nobody coordinated it: ${answer.body}`);
@@ -297,7 +292,6 @@ function toldBy(answer: Answer, mayHedge: boolean): Told {
     coordinator,
     heldBy: heldBy.map(({ node }) => node),
     readFrom: readFrom.map(({ node }) => node),
-    isHedged: mayHedge && coordinators.length > 1,
   };
 }
 

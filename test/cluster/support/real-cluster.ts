@@ -169,11 +169,6 @@ export class RealCluster {
     return node;
   }
 
-  /** Whether the node was last launched with another program than the cluster's own. */
-  runsOtherProgram(id: string): boolean {
-    return (this.programs.get(id) ?? this.main) !== this.main;
-  }
-
   /** Runs the program; whatever it is, it ends with the cluster. */
   run(args: readonly string[], main = this.main): Program {
     const program = new Program(main, args);

@@ -121,7 +121,7 @@ export class Owner {
   ownVersions = new OwnVersions();
   histories = new KeyHistories();
   /** Stays empty: the updates of this model have short replies. */
-  readonly keptReplies = new KeptReplies({ monotonicMs: () => 0 }, () => true);
+  readonly keptReplies = new KeptReplies({ monotonicMs: () => 0 });
   archive = this.newArchive();
   /** The clocks of the others since they refuse the ballots that are in doubt. */
   doubtful: { readonly timestamp: Timestamp; readonly stage: number; readonly clocks: Map<number, DotSet> } | undefined;

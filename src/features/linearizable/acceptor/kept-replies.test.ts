@@ -9,9 +9,9 @@ const dot = (counter: number) => dotOf(1, 1, counter);
 const repliesOf = (counter: number, text: string) => ({ keepMs: 100, replies: [{ dot: dot(counter), text }] });
 const proposed = (counter: number, text: string) => ({ dot: dot(counter), reply: Buffer.from(text) });
 
-function node({ maySend = true, bytesMax = 100_000_000 } = {}) {
+function node({ bytesMax = 100_000_000 } = {}) {
   const clock = { nowMs: 0, monotonicMs: () => clock.nowMs };
-  const kept = new KeptReplies(clock, () => maySend, bytesMax);
+  const kept = new KeptReplies(clock, bytesMax);
   const keep = (counter: number, text: string, key = KEY) => kept.keep(key, dot(counter), repliesOf(counter, text));
   const textsOf = (...counters: readonly number[]) => counters.map((one) => kept.replyOf(KEY, dot(one))?.toString());
   return { clock, kept, keep, textsOf };
@@ -66,13 +66,6 @@ it('limits the replies of a version, and prefers those of its own round', () => 
   const own = [proposed(2, half)];
   expect(kept.ofProposal(KEY, { keepMs: 1, own, unchosen: dot(1) })?.replies.map((one) => one.dot)).toEqual([dot(2)]);
   expect([fitInOneVersion(own), fitInOneVersion([...own, ...own])]).toEqual([true, false]);
-});
-
-it('sends no replies while another node may be unable to read them', () => {
-  const { kept, keep } = node({ maySend: false });
-  keep(1, 'a');
-  expect(kept.ofVersion(KEY, dot(1))).toBeUndefined();
-  expect(kept.ofProposal(KEY, { keepMs: 1, own: [proposed(2, 'b')], unchosen: dot(1) })).toBeUndefined();
 });
 
 it.each([repliesOf(1, '\0\xff'), undefined])('reads what precedes the dot of a version: %j', (replies) => {

@@ -18,8 +18,6 @@ import type { ObjectKey } from '../../../core/ids.ts';
 import type { Clock } from '../../../platform/contracts/ports.ts';
 import type { ProposedReply } from '../paxos/updates.ts';
 
-/** The first folder format whose nodes can read replies in Paxos messages. */
-export const FIRST_WITH_REPLIES = 9;
 /** The limit of one version's replies. Those of any one update fit, and a message has room for these and the version. */
 export const VERSION_REPLY_BYTES_MAX = 24 * 1024 * 1024;
 /** The limit of all replies at a node. The oldest go first. */
@@ -57,10 +55,8 @@ export class KeptReplies {
   private readonly entries = new Fifo<Entry>();
   private bytes = 0;
 
-  /** `maySend`: whether all other nodes can read replies. */
   constructor(
     private readonly clock: Pick<Clock, 'monotonicMs'>,
-    private readonly maySend: () => boolean,
     private readonly bytesMax = KEPT_BYTES_MAX,
   ) {}
 
@@ -89,13 +85,13 @@ export class KeptReplies {
   ofVersion(key: ObjectKey, version: Dot): VersionReplies | undefined {
     let entry = this.latest.get(key);
     while (entry !== undefined && !sameDot(entry.version, version)) entry = entry.earlier;
-    return entry !== undefined && entry.untilMs >= this.clock.monotonicMs() && this.maySend() ? entry : undefined;
+    return entry !== undefined && entry.untilMs >= this.clock.monotonicMs() ? entry : undefined;
   }
 
   /** What must travel with a new version. Beyond the limit, replies stay with the nodes that have them already. */
   ofProposal(key: ObjectKey, { keepMs, own, unchosen }: RoundReplies): VersionReplies | undefined {
     const inherited = unchosen && this.ofVersion(key, unchosen);
-    if ((own.length === 0 && inherited === undefined) || !this.maySend()) return undefined;
+    if (own.length === 0 && inherited === undefined) return undefined;
     const added = own.map(({ dot, reply }) => ({ dot, text: bufferOf(reply).toString('latin1') }));
     let bytes = 0;
     const replies = [...added, ...(inherited?.replies ?? [])].filter(({ text }) => {

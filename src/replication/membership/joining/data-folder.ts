@@ -19,9 +19,6 @@ import { recordIn } from '../raft-group/command-codec.ts';
 import { committedStateIn } from '../raft-group/raft-storage.ts';
 import { upgradeObstacle } from './skipped-release.ts';
 
-/** From this format on, incarnations and Raft terms depend on the time. */
-export const FIRST_WITH_TIMES = 9;
-
 /**
  * A member as known before the cluster state is. `store` is empty if its data folder is unknown. Addresses may be
  * missing. Zone, weight and machine are set while the cluster is created.

@@ -24,7 +24,7 @@ import { defineMethod } from '../../../platform/rpc/method.ts';
 import { nodeAddress } from '../former-addresses.ts';
 import type { Peers } from '../peers.ts';
 import type { MetadataGroup } from '../raft-group/metadata-group.ts';
-import { type DataFolder, FIRST_WITH_TIMES, type RaftMember } from './data-folder.ts';
+import type { DataFolder, RaftMember } from './data-folder.ts';
 import { type LostFolders, leaderAdvice } from './lost-folders.ts';
 
 export const INTRODUCE = defineMethod('introduce', 3);
@@ -177,7 +177,7 @@ async function replyToMember(
   if (replaces !== undefined) {
     if (replaces === '') logger.info({ member: from, store }, 'a member connects with its first data folder');
     else logger.warn({ member: from, lost: replaces, store }, 'a member comes back with another data folder');
-    const lost = lostEpoch !== undefined && folder.hasFormat(FIRST_WITH_TIMES) && { lostEpoch };
+    const lost = lostEpoch !== undefined && { lostEpoch };
     await group.propose({ kind: 'readmit', member: from, replaces, store, ...lost }, PROPOSE_MS);
   }
   const { clusterId, recoveries } = folder.clusterIdentity;

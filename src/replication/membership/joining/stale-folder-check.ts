@@ -46,8 +46,8 @@ const replySchema = z.object({
   isGone: z.boolean(),
   /** Gossip: addresses that other nodes have reported for themselves, which the cluster state may lack. */
   whereabouts: z.array(nodeAddress).readonly(),
-  /** The recorded addresses that the peer uses. Legacy: 0.13.0 omits them, and uses all. */
-  recorded: z.array(nodeAddress).readonly().optional(),
+  /** The recorded addresses that the peer uses. */
+  recorded: z.array(nodeAddress).readonly(),
   former,
   /** Whether the peer has seen the node flush more than its folder has. */
   isBehind: z.boolean().default(false),
@@ -212,7 +212,7 @@ export class StaleFolderCheck {
         if (!known.isBehind) this.replied.add(peer);
         for (const id of known.serving) this.seenByOthers.add(id);
         peers.avoidIfMoving(known.former);
-        peers.useAgain(known.recorded ?? peers.formerAddresses);
+        peers.useAgain(known.recorded);
         return known;
       }),
     );

@@ -262,7 +262,6 @@ export class GroupMembership {
         this.lostEpoch = this.group?.currentState?.epoch;
         this.joinAgain();
       },
-      folder: this.folder,
       lostFolders: this.lostFolders,
     };
     this.group = new MetadataGroup(options, own.raft, stored);

@@ -16,7 +16,6 @@ import { pack } from '../../../platform/encoding/message-pack.ts';
 import type { Calls } from '../../../platform/rpc/calls.ts';
 import { defineMethod } from '../../../platform/rpc/method.ts';
 import { ConversionGate } from '../conversion-gate.ts';
-import { type DataFolder, FIRST_WITH_TIMES } from '../joining/data-folder.ts';
 import type { LostFolders } from '../joining/lost-folders.ts';
 import { decodeCommand, encodeCommand, encodeState, readableFrom, unpackOrFail } from './command-codec.ts';
 import { Forks, isFromLeader, skippedTermsAt } from './forks.ts';
@@ -56,7 +55,6 @@ export interface MetadataGroupOptions extends LeadershipDeps {
   readonly onLostLog: () => void;
   /** Called after the group has stopped because its log belongs to a history that the majority has lost. */
   readonly onLostHistory: () => void;
-  readonly folder: Pick<DataFolder, 'hasFormat'>;
   /** The time by most clocks. */
   readonly nowMs: () => number;
   readonly metadataLog?: MetadataLogLimits | undefined;
@@ -116,7 +114,7 @@ export class MetadataGroup {
         inflightAppendsMax: 64,
         uncommittedBytesMax: 16 * 1024 * 1024,
         pendingReadsMax: 1024,
-        skippedTerms: options.folder.hasFormat(FIRST_WITH_TIMES) ? skippedTermsAt(options.clock.wallMs()) : 0,
+        skippedTerms: skippedTermsAt(options.clock.wallMs()),
       },
       stored,
     );
@@ -286,8 +284,7 @@ export class MetadataGroup {
   /** The entry to append for a proposal. The leader adds its time to incarnations and to changes of buckets. */
   private admitted(proposal: Uint8Array): Uint8Array {
     const command = this.raft.leader === this.id ? decodeCommand(proposal) : undefined;
-    if (command?.kind === 'grant' && this.options.folder.hasFormat(FIRST_WITH_TIMES))
-      return encodeCommand({ ...command, time: secondsOf(this.options.nowMs()) });
+    if (command?.kind === 'grant') return encodeCommand({ ...command, time: secondsOf(this.options.nowMs()) });
     if (command?.kind !== 'bucket') return proposal;
     // The proposal may have been delayed, and until now, replicas may have dropped versions because a fresh read showed
     // them the old properties (rule drop-on-proof). So the change must not take effect at an earlier time.

@@ -12,11 +12,6 @@ import { REPLICATE, type ReplicateDeps, replicateLocally, sendRepair } from '../
 import type { ReplicateRequest } from '../../replica/writes/replicated-write.ts';
 import type { RepairDeps } from '../repair-deps.ts';
 
-interface ReadRepairsDeps extends ReplicateDeps, RepairDeps<'clock'> {
-  /** Legacy: whether all members understand `ReplicateRequest.canWait`. 0.13.0 rejects such a message. */
-  readonly knowsCanWait: () => boolean;
-}
-
 const RUNNING_MAX = 256;
 const TIMEOUT_MS = 2000;
 
@@ -29,11 +24,11 @@ export class ReadRepairs {
   private isStopped = false;
   private readonly counts = { sent: 0, failed: 0, dropped: 0, writtenBack: 0 };
 
-  constructor(private readonly deps: ReadRepairsDeps) {}
+  constructor(private readonly deps: ReplicateDeps & RepairDeps<'clock'>) {}
 
   repairLater(owners: readonly NodeId[], update: ReplicateRequest): void {
     this.deps.clock.after(0, () => {
-      const repair = { ...update, canWait: this.deps.knowsCanWait() };
+      const repair = { ...update, canWait: true };
       if (!this.isStopped) for (const owner of owners) this.repair(owner, repair);
     });
   }

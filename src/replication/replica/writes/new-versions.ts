@@ -6,10 +6,9 @@ import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { expiryTimeMs, NO_TIMESTAMP, type Timestamp } from '../../../core/causality/timestamp.ts';
 import { encodeOperation, withRoundedNumbers } from '../../../core/crdt/operation.ts';
 import { NO_STATES } from '../../../core/crdt/sum-states.ts';
-import { isForwardedName } from '../../../core/idempotency/forwarded-name.ts';
 import { MISMATCH_DETAIL } from '../../../core/idempotency/mismatch.ts';
 import { RECEIPTS_MS, RETRIES_MAX } from '../../../core/idempotency/receipt-quotas.ts';
-import { hasRoomForRetry, receiptsLifeMs, receiptsOf, receiptWith } from '../../../core/idempotency/receipts.ts';
+import { hasRoomForRetry, receiptsOf, receiptWith } from '../../../core/idempotency/receipts.ts';
 import type { Partition } from '../../../core/ids.ts';
 import { lastTimestamp, visible } from '../../../core/reduction/reduction.ts';
 import { hasCrdtEntries } from '../../../core/versions/encoded-version.ts';
@@ -27,8 +26,6 @@ import { touchValues } from './touch-values.ts';
 export interface NewVersionsDeps extends CrdtOperationsDeps {
   readonly hlc: Pick<HybridClock, 'next' | 'observe' | 'reserve'>;
   readonly checksum32: (bytes: Uint8Array) => number;
-  /** Whether all members can read timed marks. Default: true. */
-  readonly hasTimedMarks?: () => boolean;
   /** Omits the inherited receipts of retries of which this owner has applied every copy. */
   readonly withoutSpent?: (partition: Partition, receipts: readonly EncodedReceipt[]) => readonly EncodedReceipt[];
 }
@@ -102,11 +99,11 @@ export class NewVersions {
     const mayDrop = owned !== undefined && replaced.length === before.siblings.length;
     const inherited = mayDrop && withoutSpent !== undefined ? withoutSpent(owned, all) : all;
     const own = this.receiptFor(write, dot, timestamp);
-    if (own?.isTimed) this.requireRoomForRetry(write, before);
+    if (own?.isRetry) this.requireRoomForRetry(write, before);
     const receipts = own === undefined ? inherited : [own, ...inherited];
     const isTombstone = change.kind === 'delete';
     if (isTombstone && receipts.length === 0 && timestamp > lwwUntil(key)) return undefined;
-    const lifeMs = isTombstone && receipts.length > 0 ? receiptsLifeMs(receipts) : ttlMs;
+    const lifeMs = isTombstone && receipts.length > 0 ? RECEIPTS_MS : ttlMs;
     const { value, contentType, meta } = change.kind === 'put' ? change : NO_CONTENT;
     return encodeVersion({
       timestamp,
@@ -152,17 +149,14 @@ export class NewVersions {
     const { idempotencyKey, attempt } = write;
     if (idempotencyKey === undefined) return undefined;
     const isRetry = attempt === 'retry';
-    const isTimed = isRetry && !isForwardedName(idempotencyKey) && this.deps.hasTimedMarks?.() !== false;
-    return EncodedReceipt.of({ idempotencyKey, tag: this.digest(write), isRetry, isTimed, dot, timestamp });
+    return EncodedReceipt.of({ idempotencyKey, tag: this.digest(write), isRetry, dot, timestamp });
   }
 
   /**
    * The hash for receipts, which must stay stable: so it rounds the numbers of a map, as earlier releases did. It omits
    * the TTL: a bucket's may change before a retry.
    */
-  digest({ change, idempotencyKey = '' }: Pick<ClientWrite, 'change' | 'idempotencyKey'>): number {
-    // Legacy: an owner of release 0.13.0 may store another copy of this put, and gives it this digest.
-    if (isForwardedName(idempotencyKey)) return 0;
+  digest({ change }: Pick<ClientWrite, 'change'>): number {
     const { checksum32 } = this.deps;
     const out = this.scratch.reset();
     if (change.kind === 'put') {
