@@ -1,7 +1,7 @@
 /** The API of a node, which serves HTTP and the simulator's clients: keys, monitoring and administration. */
 
 import type { AccessToken } from '../core/cluster/access.ts';
-import type { BucketProperties, Consistency } from '../core/cluster/bucket-properties.ts';
+import type { BucketProperties, Consistency, PropertyChanges } from '../core/cluster/bucket-properties.ts';
 import type { ClientAddress, ClusterSettings, MemberState, StagedChange } from '../core/cluster/cluster-state.ts';
 import type { Epoch, NodeId, Partition } from '../core/ids.ts';
 import type { ChangeFeeds } from '../features/feeds/change-feed.ts';
@@ -64,6 +64,8 @@ export interface NodeApi {
    * goes on with the old properties. Errors: no-leader, deadline-exceeded.
    */
   putBucket(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<readonly NodeId[]>;
+  /** Changes the named properties, and keeps the others. Result and errors: as putBucket. */
+  changeBucket(bucket: string, changes: PropertyChanges, timeoutMs: number): Promise<readonly NodeId[]>;
   /**
    * Deletes the bucket with its keys and properties. Returns the nodes that have not finished yet, and go on by
    * themselves. Errors: as putBucket; not-found.

@@ -1,6 +1,11 @@
 import type { AccessToken } from '../core/cluster/access.ts';
 import { machineAddresses } from '../core/cluster/announcement.ts';
-import { type BucketProperties, type Consistency, consistencyOf } from '../core/cluster/bucket-properties.ts';
+import {
+  type BucketProperties,
+  type Consistency,
+  consistencyOf,
+  type PropertyChanges,
+} from '../core/cluster/bucket-properties.ts';
 import type { ClusterSettings, PartitionOwners } from '../core/cluster/cluster-state.ts';
 import { locationOf } from '../core/cluster/member-location.ts';
 import type { Finding } from '../core/health/diagnosis.ts';
@@ -254,6 +259,10 @@ export class LocalApi implements NodeApi {
 
   putBucket(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<readonly NodeId[]> {
     return this.management.put(bucket, properties, timeoutMs);
+  }
+
+  changeBucket(bucket: string, changes: PropertyChanges, timeoutMs: number): Promise<readonly NodeId[]> {
+    return this.management.change(bucket, changes, timeoutMs);
   }
 
   putSettings(settings: Partial<ClusterSettings>, timeoutMs: number): Promise<readonly NodeId[]> {

@@ -24,7 +24,7 @@ export class Problem extends Error {
 export class Unreachable extends Error {}
 
 export interface RequestOptions {
-  readonly method?: 'GET' | 'HEAD' | 'PUT' | 'POST' | 'DELETE';
+  readonly method?: 'GET' | 'HEAD' | 'PUT' | 'POST' | 'PATCH' | 'DELETE';
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: BodyInit | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -66,7 +66,7 @@ export async function getJson<T>(path: string, asked: RequestOptions = {}): Prom
   return (await response.json()) as T;
 }
 
-export async function sendJson(method: 'PUT' | 'POST', path: string, body: unknown): Promise<Response> {
+export async function sendJson(method: 'PUT' | 'POST' | 'PATCH', path: string, body: unknown): Promise<Response> {
   return request(path, { method, headers: { 'Content-Type': 'application/json' }, body: stringifyExact(body) });
 }
 

@@ -13,7 +13,13 @@ import {
   changedAccess,
   UNSECURED,
 } from '../../src/core/cluster/access.ts';
-import { type BucketProperties, type Consistency, UNLIMITED } from '../../src/core/cluster/bucket-properties.ts';
+import {
+  type BucketProperties,
+  type Consistency,
+  mergedProperties,
+  type PropertyChanges,
+  UNLIMITED,
+} from '../../src/core/cluster/bucket-properties.ts';
 import { type ClusterSettings, quorumDefaults } from '../../src/core/cluster/cluster-state.ts';
 import { isUnchanged } from '../../src/core/condition.ts';
 import {
@@ -300,6 +306,10 @@ export class MemoryNodeApi implements admin.NodeApi, api.KeyApi {
     this.version++;
     this.properties.set(bucket, properties);
     return [];
+  }
+
+  changeBucket(bucket: string, changes: PropertyChanges): Promise<readonly NodeId[]> {
+    return this.putBucket(bucket, mergedProperties(this.ownProperties(bucket), changes));
   }
 
   consistency(bucket: string): Consistency {

@@ -64,11 +64,16 @@ export class Bucket {
   }
 
   /**
-   * Changes properties: `{ ttl: '12h', r: null }`. Concurrent changes may undo each other. While no known node has a
-   * metadata leader, it succeeds only if the bucket has these properties already. Errors: `no-leader` otherwise.
+   * Changes the named properties: `{ ttl: '12h', r: null }`. To make a bucket linearizable, it waits for all members,
+   * up to the client's `deadlineMs`. While no known node has a metadata leader, it succeeds only if the bucket has
+   * these properties already. Errors: `no-leader` otherwise.
    */
   async configure(changes: BucketChanges, options: ConfigureOptions = {}): Promise<void> {
     rejectUnknown(changes, PROPERTIES, []);
+    // JSON would turn such a number into null, which resets the property.
+    for (const [name, value] of Object.entries(changes))
+      if (typeof value === 'number' && !Number.isFinite(value))
+        throw badOption(`${name}: expected a finite number, not ${value}`);
     checkOptions(options, 'signal', ['onUnconfirmed']);
     const { signal, onUnconfirmed = () => {} } = options;
     if (typeof onUnconfirmed !== 'function')

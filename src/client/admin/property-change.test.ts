@@ -6,7 +6,7 @@ import { QuorateClient } from '../quorate-client.ts';
 async function leaderless(id: string, epoch: number, properties: object, more: object = {}): Promise<string> {
   const json = (body: object) => ({ status: 200, headers: { 'quorate-node': id }, body: JSON.stringify(body) });
   const server = await CannedServer.start(({ method, target }): CannedAnswer => {
-    if (method === 'PUT') return problem(503, 'no-leader', 'No metadata leader', 'no majority');
+    if (method === 'PATCH') return problem(503, 'no-leader', 'No metadata leader', 'no majority');
     if (target === '/v1/buckets') return json({ buckets: [{ bucket: 'b', properties }], ...more });
     return json({ epoch, leader: null, members: [{ id: 'n1' }, { id: 'n2' }] });
   });
@@ -28,20 +28,20 @@ it.each(['converting', 'deleting'])('the properties of a bucket that is %s do no
   await expect(client.bucket('b').configure({ conflict: 'linearizable' })).rejects.toMatchObject({ code: 'no-leader' });
 });
 
-it.each([
-  ['its header', { 'quorate-properties': '{"r":1}' }, ['/v1/buckets/b', '/v1/buckets/b']],
-  ['the list of buckets, if it sends no header', {}, ['/v1/buckets/b', '/v1/buckets', '/v1/buckets/b']],
-])('a change keeps the other properties that a node has in %s', async (_, headers, expected) => {
-  const targets: string[] = [];
+it('replaces all properties at a node that cannot merge them, and keeps those that are not named', async () => {
   let sent: unknown;
-  const server = await CannedServer.start(({ method, target, body }): CannedAnswer => {
-    if (target.startsWith('/v1/buckets')) targets.push(target);
-    if (method === 'PUT') sent = JSON.parse(`${body}`);
-    if (method === 'PUT') return { status: 204 };
-    if (target === '/v1/buckets/b') return { status: 200, headers, body: '{"r":1,"w":"quorum"}' };
-    return { status: 200, body: JSON.stringify({ buckets: [{ bucket: 'b', properties: { r: 1 } }] }) };
+  const server = await CannedServer.start(({ method, body }): CannedAnswer => {
+    if (method === 'PATCH') return problem(405, 'method-not-allowed', 'Method not allowed', 'expected GET, PUT');
+    if (method === 'GET') return { status: 200, headers: { 'quorate-properties': '{"r":1,"w":1}' }, body: '{}' };
+    sent = JSON.parse(`${body}`);
+    return { status: 204 };
   });
   onTestFinished(() => server.stop());
-  await new QuorateClient([server.address]).bucket('b').configure({ ttl: '1h' });
-  expect([targets, sent]).toEqual([expected, { r: 1, ttl: '1h' }]);
+  await new QuorateClient([server.address]).bucket('b').configure({ ttl: '1h', w: null, r: undefined });
+  expect(sent).toEqual({ r: 1, ttl: '1h' });
+});
+
+it.each([Number.NaN, Number.POSITIVE_INFINITY])('does not reset a property that is given as %d', async (quotaBytes) => {
+  const bucket = new QuorateClient([await leaderless('n1', 3, {})]).bucket('b');
+  await expect(bucket.configure({ quotaBytes })).rejects.toThrow('quotaBytes: expected a finite number');
 });

@@ -1,9 +1,10 @@
+import { setTimeout } from 'node:timers/promises';
 import type { BucketsView, ClusterView } from '../../admin/api.ts';
 import { type BucketProperties, canonicalConflict } from '../../core/cluster/bucket-properties.ts';
 import { levelWord } from '../../core/quorum/quorum-spec.ts';
 import { type ClientCalls, ignoreFailure } from '../calls/client-calls.ts';
 import { definedFields } from '../calls/defined-fields.ts';
-import { ClientError } from '../client-error.ts';
+import { ClientError, hasCode } from '../client-error.ts';
 import { badResponse, documentOf, jsonOf, type NodeResponse, problemOf } from '../requests/response.ts';
 
 /** Null resets a property to the cluster's. Missing properties stay as they are. */
@@ -35,6 +36,8 @@ export function ownPropertiesOf({ headers }: NodeResponse): BucketProperties | u
 
 /** How long a node has for a request that needs no other node. */
 const LOCAL_MS = 2000;
+/** A little more than the interval of heartbeats, by which nodes learn that a member has started. */
+const PAUSE_MS = 400;
 
 /**
  * One call of `configure`. A node without a metadata leader rejects even a change that changes nothing: it may be cut
@@ -68,16 +71,43 @@ export class PropertyChange {
     }
   }
 
+  /** A bucket becomes linearizable only once every member can be asked. While a cluster starts, some cannot. */
   private async commit(urls: readonly string[] | undefined): Promise<readonly string[]> {
-    const { changes, signal } = this;
-    const own = await this.own(urls);
-    const named = Object.entries(changes).filter(([, value]) => value !== undefined);
+    const endMs = performance.now() + this.calls.deadlineMs;
+    for (;;) {
+      try {
+        return await this.merge(urls);
+      } catch (error) {
+        const isTemporary = error instanceof ClientError && error.code === 'conflict' && error.problem.retryable;
+        if (!isTemporary || performance.now() + PAUSE_MS >= endMs) throw error;
+        await setTimeout(PAUSE_MS);
+      }
+    }
+  }
+
+  private async merge(urls: readonly string[] | undefined): Promise<readonly string[]> {
+    try {
+      return await this.send('PATCH', this.changes, urls);
+    } catch (error) {
+      if (!hasCode(error, 'method-not-allowed')) throw error;
+    }
+    // Legacy: a node with release 0.14.0 can only replace all properties.
+    const own = ownPropertiesOf(await this.get(`/v1/buckets/${this.bucket}`, urls));
+    const named = Object.entries(this.changes).filter(([, value]) => value !== undefined);
     const properties = definedFields({ ...own, ...Object.fromEntries(named) });
     // Without `conflict`, a linearizable bucket would stay so, and the node would report success.
-    if (changes.conflict === null && own.conflict === 'refuse') properties.conflict = 'siblings';
-    const content = { headers: { 'content-type': 'application/json' }, body: Buffer.from(JSON.stringify(properties)) };
+    if (this.changes.conflict === null && own?.conflict === 'refuse') properties.conflict = 'siblings';
+    return this.send('PUT', properties, urls);
+  }
+
+  private async send(
+    method: 'PATCH' | 'PUT',
+    document: object,
+    urls: readonly string[] | undefined,
+  ): Promise<readonly string[]> {
+    const content = { headers: { 'content-type': 'application/json' }, body: Buffer.from(JSON.stringify(document)) };
     const path = `/v1/buckets/${this.bucket}`;
-    const response = await this.calls.send({ method: 'PUT', path, signal, urls, ...content });
+    const response = await this.calls.send({ method, path, signal: this.signal, urls, ...content });
     if (response.status >= 300) throw problemOf(response);
     if (response.status !== 204) throw badResponse(response, `status ${response.status} instead of 204`);
     return response.headers.get('quorate-unconfirmed')?.split(/, */) ?? [];
@@ -96,8 +126,8 @@ export class PropertyChange {
   }
 
   private async holdsAt(url: string): Promise<boolean> {
-    const view = await this.buckets([url]);
-    const own = this.ownIn(view);
+    const view = documentOf<BucketsView>(await this.get('/v1/buckets', [url]), 'buckets');
+    const own = view.buckets.find(({ bucket }) => bucket === this.bucket)?.properties ?? {};
     const { conflict } = this.changes;
     const wanted = { ...this.changes, conflict: conflict && canonicalConflict(conflict) };
     const holds = ([name, value]: [string, unknown]): boolean =>
@@ -105,21 +135,6 @@ export class PropertyChange {
     // A bucket whose conversion was interrupted has the properties of a linearizable one, but serves no key.
     const isChanging = [view.deleting, view.converting].some((buckets) => buckets?.includes(this.bucket));
     return !isChanging && Object.entries(wanted).every(holds);
-  }
-
-  /** Not from a listing, as in `Bucket.ownProperties`: that needs a quorum, and fails while the bucket is converted. */
-  private async own(urls: readonly string[] | undefined): Promise<BucketProperties> {
-    const own = ownPropertiesOf(await this.get(`/v1/buckets/${this.bucket}`, urls));
-    // Legacy: nodes up to release 0.13.0 do not send the header. It can go once the client need not work with them.
-    return own ?? this.ownIn(await this.buckets(urls));
-  }
-
-  private ownIn({ buckets }: BucketsView): BucketProperties {
-    return buckets.find(({ bucket }) => bucket === this.bucket)?.properties ?? {};
-  }
-
-  private async buckets(urls: readonly string[] | undefined): Promise<BucketsView> {
-    return documentOf<BucketsView>(await this.get('/v1/buckets', urls), 'buckets');
   }
 
   private async get(path: string, urls: readonly string[] | undefined, deadlineMs?: number): Promise<NodeResponse> {

@@ -47,7 +47,7 @@ export class ClientCalls {
 
   constructor(
     private readonly transport: Transport,
-    private readonly deadlineMs: number,
+    readonly deadlineMs: number,
   ) {
     this.degrader = new Degrader(transport, this.send.bind(this));
   }

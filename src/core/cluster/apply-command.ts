@@ -20,7 +20,15 @@ import type { OwnershipTable } from '../ring/planner.ts';
 import { changedAccess, UNSECURED } from './access.ts';
 import { isSameAddress, withoutAnnouncement } from './announcement.ts';
 import { deletionOf, RUNNING_DELETIONS_MAX, withDeletion, withPurge } from './bucket-deletion.ts';
-import { type BucketProperties, type BucketRecord, nextRecord } from './bucket-properties.ts';
+import {
+  type BucketProperties,
+  type BucketRecord,
+  consistencyOf,
+  mergedProperties,
+  mergedRecord,
+  nextRecord,
+  staysLinearizable,
+} from './bucket-properties.ts';
 import {
   type ClusterState,
   type CommandRejection,
@@ -218,7 +226,9 @@ function changeSettings(state: ClusterState, command: SettingsCommand): Applied 
   return done({ ...state, settings, epoch: nextEpoch(state) });
 }
 
-function changeBucket(state: ClusterState, { bucket, properties, stamp: timestamp, stage }: BucketCommand): Applied {
+function changeBucket(state: ClusterState, command: BucketCommand): Applied {
+  const { bucket, properties: changes, merges, stamp: timestamp, stage } = command;
+  const properties = mergedProperties({}, changes);
   const problem = levelProblem(properties, leastN(state));
   if (problem !== undefined) return rejected(state, 'invalid', problem);
   if (deletionOf(state, bucket) !== undefined) return rejected(state, 'moved', `${bucket} is being deleted`);
@@ -229,7 +239,14 @@ function changeBucket(state: ClusterState, { bucket, properties, stamp: timestam
   const skipsConversion = properties.conflict === 'refuse' && stage !== 'closed' && before?.conflict !== 'refuse';
   if (skipsConversion && state.deletions?.ended.some((one) => one.bucket === bucket))
     return rejected(state, 'moved', `${bucket} was deleted meanwhile`);
-  return setBucket(state, bucket, nextRecord(before, properties, timestamp, stage));
+  if (!merges) return setBucket(state, bucket, nextRecord(before, properties, timestamp, stage));
+  if (
+    consistencyOf(state, bucket) === 'linearizable' &&
+    changes.conflict !== undefined &&
+    changes.conflict !== 'refuse'
+  )
+    return rejected(state, 'moved', staysLinearizable(bucket));
+  return setBucket(state, bucket, mergedRecord(before, changes, timestamp, stage));
 }
 
 function markTouched(state: ClusterState, { bucket, since }: TouchedCommand): Applied {

@@ -3,7 +3,7 @@ import type { Timestamp } from '../causality/timestamp.ts';
 import type { Epoch, LogIndex, MemberNumber, NodeId, Partition } from '../ids.ts';
 import type { OwnershipTable } from '../ring/planner.ts';
 import type { AccessChange } from './access.ts';
-import type { BucketProperties, ConversionStage } from './bucket-properties.ts';
+import type { ConversionStage, PropertyChanges } from './bucket-properties.ts';
 import type {
   Addresses,
   Announcement,
@@ -121,12 +121,14 @@ export interface SettingsCommand {
   readonly settings: Partial<ClusterSettings>;
 }
 
-/** Replaces all properties of a bucket. Without any, the bucket is no longer listed. */
+/** Changes the properties of a bucket. Without any, the bucket is no longer listed. */
 export interface BucketCommand {
   readonly kind: 'bucket';
   readonly origin: Origin;
   readonly bucket: string;
-  readonly properties: BucketProperties;
+  readonly properties: PropertyChanges;
+  /** The properties that are not named stay. Default: they are reset. Proposed only with folder format 10. */
+  readonly merges?: true;
   /** The HLC timestamp of the change. No write under the earlier properties has a later one. */
   readonly stamp: Timestamp;
   /** Set if the bucket is to become linearizable. */

@@ -1,8 +1,10 @@
 import {
   type BucketProperties,
-  type ConversionStage,
   consistencyOf,
+  mergedProperties,
+  type PropertyChanges,
   propertiesIn,
+  staysLinearizable,
 } from '../../core/cluster/bucket-properties.ts';
 import { quorumDefaults } from '../../core/cluster/cluster-state.ts';
 import { decodedObjectKey, keyOf, type NodeId, objectKey } from '../../core/ids.ts';
@@ -12,12 +14,15 @@ import { countdown } from '../../platform/scheduling/countdown.ts';
 import { requireView } from '../../replication/coordinator/coordinator-deps.ts';
 import { requireClientView } from '../../replication/coordinator/outdated-view.ts';
 import type { Membership } from '../../replication/membership/membership.ts';
+import type { BucketChange } from '../../replication/membership/proposals.ts';
 import { checkNotDeleting, mayBeDeleted } from '../../replication/replica/deleted-buckets.ts';
 import type { ListingDeps } from '../listings/key-search.ts';
 import { deleteBucket, deletionWaitsFor } from './delete-bucket.ts';
 import { type FirstKeyReply, firstKeys } from './first-keys.ts';
 
 const POLL_MS = 10;
+/** The first folder format whose nodes read a command that merges properties. */
+export const FIRST_WITH_MERGES = 10;
 
 /** Bucket management: shows properties as this node's view has them, changes them, and deletes buckets. */
 export class Buckets {
@@ -63,11 +68,32 @@ export class Buckets {
     return { ...defaults, ...own, ...deletion };
   }
 
-  /** Returns the members that are not known to have the change. */
+  /** Replaces all properties. Returns the members that are not known to have the change. */
   async put(bucket: string, properties: BucketProperties, timeoutMs: number): Promise<readonly NodeId[]> {
     if (properties.conflict === 'refuse' || this.isLinearizable(bucket))
-      return this.putLinearizable(bucket, properties, timeoutMs);
-    return this.membership.proposals.putBucket(bucket, properties, timeoutMs);
+      return this.changeLinearizable(bucket, { properties }, timeoutMs);
+    return this.membership.proposals.changeBucket(bucket, { properties }, timeoutMs);
+  }
+
+  /** Changes the named properties. Every node merges them when it applies the command, so no other change is lost. */
+  async change(bucket: string, changes: PropertyChanges, timeoutMs: number): Promise<readonly NodeId[]> {
+    const leftMs = countdown(this.deps.clock, timeoutMs);
+    // The last member may have started with this release just now.
+    if (!this.canMerge) await this.membership.refresh(timeoutMs);
+    // Legacy: release 0.14.0 reads only commands that replace all properties.
+    if (!this.canMerge) return this.replaceMerged(bucket, changes, leftMs());
+    const change = { properties: changes, merges: true } as const;
+    if (changes.conflict === 'refuse') return this.changeLinearizable(bucket, change, leftMs());
+    return this.membership.proposals.changeBucket(bucket, change, leftMs());
+  }
+
+  private get canMerge(): boolean {
+    return this.membership.folder.hasFormat(FIRST_WITH_MERGES);
+  }
+
+  private replaceMerged(bucket: string, changes: PropertyChanges, timeoutMs: number): Promise<readonly NodeId[]> {
+    if (changes.conflict === null && this.isLinearizable(bucket)) throw conflictError(staysLinearizable(bucket));
+    return this.put(bucket, mergedProperties(this.ownProperties(bucket), changes), timeoutMs);
   }
 
   delete(bucket: string, timeoutMs: number): Promise<readonly NodeId[]> {
@@ -86,11 +112,11 @@ export class Buckets {
    * apart by their member, so this node runs one at a time for each bucket.
    *
    * Errors: conflict, which is retryable if a member could not be asked or is catching up, or the bucket has changed;
-   * and those of `Proposals.putBucket`.
+   * and those of `Proposals.changeBucket`.
    */
-  private async putLinearizable(
+  private async changeLinearizable(
     bucket: string,
-    properties: BucketProperties,
+    change: BucketChange,
     timeoutMs: number,
   ): Promise<readonly NodeId[]> {
     const { clock } = this.deps;
@@ -101,7 +127,7 @@ export class Buckets {
     if (!this.isLinearizable(bucket)) {
       this.converting.add(bucket);
       try {
-        return await this.convert(bucket, properties, leftMs);
+        return await this.convert(bucket, change, leftMs);
       } catch (error) {
         // Another node may have converted the bucket meanwhile, and its clients may have written the keys that were found.
         if (!isConflict(error) || !(await this.hasBecomeLinearizable(bucket, leftMs))) throw error;
@@ -109,10 +135,10 @@ export class Buckets {
         this.converting.delete(bucket);
       }
     }
-    const { conflict = 'refuse' } = properties;
-    if (conflict !== 'refuse')
-      throw conflictError(`${bucket} is linearizable, which cannot be changed: use another bucket, or delete this one`);
-    return this.membership.proposals.putBucket(bucket, { ...properties, conflict }, leftMs());
+    const { conflict = 'refuse' } = change.properties;
+    if (conflict !== 'refuse') throw conflictError(staysLinearizable(bucket));
+    const properties = { ...change.properties, conflict };
+    return this.membership.proposals.changeBucket(bucket, { ...change, properties }, leftMs());
   }
 
   private isLinearizable(bucket: string): boolean {
@@ -124,31 +150,34 @@ export class Buckets {
     return this.isLinearizable(bucket);
   }
 
-  private async convert(
-    bucket: string,
-    properties: BucketProperties,
-    leftMs: () => number,
-  ): Promise<readonly NodeId[]> {
+  private async convert(bucket: string, change: BucketChange, leftMs: () => number): Promise<readonly NodeId[]> {
     const { state } = requireView(this.deps);
     const before = state.buckets.get(bucket);
+    // Legacy: without merges, a revert restores all earlier properties.
+    const [close, revert]: readonly [BucketChange, BucketChange] = this.canMerge
+      ? [
+          { ...change, merges: true },
+          { properties: {}, merges: true, stage: 'reverted' },
+        ]
+      : [change, { properties: before?.isClosed === true ? {} : propertiesIn(before) }];
     // No deletion can end between the check and the step: it needs this node's report, which is proposed later.
-    const step = (next: BucketProperties, stage?: ConversionStage): Promise<readonly NodeId[]> => {
+    const step = (next: BucketChange): Promise<readonly NodeId[]> => {
       if (mayBeDeleted(requireView(this.deps), { epoch: state.epoch, key: objectKey(bucket, '') }))
         throw conflictError(`${bucket} was deleted meanwhile`, true);
-      return this.membership.proposals.putBucket(bucket, next, leftMs(), stage);
+      return this.membership.proposals.changeBucket(bucket, next, leftMs());
     };
     // Checked before the first step too, because that step makes a bucket in use reject its clients.
     const inUse = await this.whyNotEmpty(bucket, leftMs);
     if (inUse !== undefined) throw inUse;
-    await step(properties, 'closed');
+    await step({ ...close, stage: 'closed' });
     const found = await this.whyNotEmpty(bucket, leftMs);
     if (found === undefined)
-      return step(properties, 'opened').catch((error: unknown) => {
+      return step({ ...change, stage: 'opened' }).catch((error: unknown) => {
         throw isConflict(error) ? conflictError(`${bucket} was changed or deleted meanwhile`, true) : error;
       });
     // If another node has opened the bucket, a revert would only undo its properties.
     if (await this.hasBecomeLinearizable(bucket, leftMs)) throw found;
-    await step(before?.isClosed === true ? {} : propertiesIn(before)).catch((error: unknown) => {
+    await step(revert).catch((error: unknown) => {
       // The bucket is reverted, even if a member has not confirmed that in time.
       if (!(error instanceof StoreError) || error.code !== 'deadline-exceeded') throw error;
     });

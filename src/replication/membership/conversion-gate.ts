@@ -24,7 +24,7 @@ export class ConversionGate {
     if (!('bucket' in command) || after === undefined || after.epoch === before?.epoch) return;
     const { bucket, origin } = command;
     if (consistencyOf(after, bucket) !== 'converting') this.closers.delete(bucket);
-    else if (command.kind === 'bucket')
+    else if (command.kind === 'bucket' && command.stage === 'closed')
       this.closers.set(bucket, [...new Set([...(this.closers.get(bucket) ?? []), origin.member])]);
   }
 

@@ -1,7 +1,6 @@
 import { type Timestamp, timestampAt } from '../../core/causality/timestamp.ts';
 import type { AccessChange } from '../../core/cluster/access.ts';
 import { isSameAnnouncement } from '../../core/cluster/announcement.ts';
-import type { BucketProperties, ConversionStage } from '../../core/cluster/bucket-properties.ts';
 import type {
   Announcement,
   ClusterSettings,
@@ -10,7 +9,7 @@ import type {
   RunningDeletion,
   StagedChange,
 } from '../../core/cluster/cluster-state.ts';
-import type { Command, RetireCommand } from '../../core/cluster/command.ts';
+import type { BucketCommand, Command, RetireCommand } from '../../core/cluster/command.ts';
 import type { Epoch, NodeId, Partition } from '../../core/ids.ts';
 import type { OwnershipTable } from '../../core/ring/planner.ts';
 import type { NodeConfig } from '../../platform/config/cluster-config.ts';
@@ -26,6 +25,8 @@ import { NO_INCARNATION } from './serving-state.ts';
 const STEP_MS = 2000;
 const NEXT_REPORT_MS = 50;
 const REPORT_RETRY_MS = 1000;
+
+export type BucketChange = Pick<BucketCommand, 'properties' | 'merges' | 'stage'>;
 
 interface ProposalsDeps extends Pick<MembershipOptions, 'self' | 'config' | 'clock' | 'logger' | 'hasSharedPort'> {
   readonly peerClocks: PeerClocks;
@@ -52,17 +53,12 @@ export class Proposals {
     this.start = start;
   }
 
-  /** `stage`: set if the bucket is to become linearizable. Result and errors: as putSettings. */
-  putBucket(
-    bucket: string,
-    properties: BucketProperties,
-    timeoutMs: number,
-    stage?: ConversionStage,
-  ): Promise<readonly NodeId[]> {
-    const change = { bucket, properties, stamp: this.effectiveAt(), ...(stage && { stage }) };
-    const command = (origin: Origin): Command => ({ kind: 'bucket', origin, ...change });
+  /** Result and errors: as putSettings. */
+  changeBucket(bucket: string, change: BucketChange, timeoutMs: number): Promise<readonly NodeId[]> {
+    const stamp = this.effectiveAt();
+    const command = (origin: Origin): Command => ({ kind: 'bucket', origin, bucket, stamp, ...change });
     // A conversion asks every member after this stage anyway.
-    return stage === 'closed'
+    return change.stage === 'closed'
       ? this.propose(command, timeoutMs).then(() => [])
       : this.changeProperties(command, timeoutMs);
   }

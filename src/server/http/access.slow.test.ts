@@ -25,7 +25,7 @@ const NEEDS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   '/v1/openapi.json': { GET: 'any' },
   '/v1/buckets': { GET: 'admin' },
   '/v1/buckets/:bucket/usage': { GET: 'admin' },
-  '/v1/buckets/:bucket': { GET: 'admin', PUT: 'admin', DELETE: 'admin' },
+  '/v1/buckets/:bucket': { GET: 'admin', PATCH: 'admin', PUT: 'admin', DELETE: 'admin' },
   '/v1/cluster': { GET: 'any' },
   '/v1/cluster/health': { GET: 'any' },
   '/v1/cluster/nodes': { GET: 'admin' },

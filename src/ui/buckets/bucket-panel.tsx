@@ -4,11 +4,11 @@ import './buckets.css';
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { BucketsView, EffectiveProperties } from '../../admin/api.ts';
-import type { BucketProperties } from '../../core/cluster/bucket-properties.ts';
+import type { BucketProperties, PropertyChanges } from '../../core/cluster/bucket-properties.ts';
 import { LEVEL_NAMES, parseLevel } from '../../core/quorum/quorum-spec.ts';
 import { formatBytes, parseBytes, SIZE_FORMS } from '../../platform/config/units.ts';
 import type { BucketUsage } from '../../replication/coordinator/api.ts';
-import { getJson, request, sendJson } from '../api.ts';
+import { request, sendJson } from '../api.ts';
 import { count } from '../format.ts';
 import { Form, Missing, Outcome, Select, Text, takeFocus } from '../shared.tsx';
 import { useAction, usePoll } from '../use-poll.ts';
@@ -30,12 +30,8 @@ const pathOf = (bucket: string): string => `/v1/buckets/${encodeURIComponent(buc
 /** Shorter than the browser's own timeout, whatever the node's default is. */
 const CHANGE_QUERY = '?timeout=5s';
 
-/** A PUT replaces all properties, so the others are read just before it. An undefined one is removed. */
-async function changeProperties(bucket: string, changes: object): Promise<void> {
-  const { buckets } = await getJson<BucketsView>('/v1/buckets');
-  const own = buckets.find((one) => one.bucket === bucket)?.properties;
-  await sendJson('PUT', `${pathOf(bucket)}${CHANGE_QUERY}`, { ...own, ...changes });
-}
+const changeProperties = (bucket: string, changes: PropertyChanges): Promise<Response> =>
+  sendJson('PATCH', `${pathOf(bucket)}${CHANGE_QUERY}`, changes);
 
 /** Sets the quota or the quorums of a bucket, or deletes it. */
 export function BucketPanel({ bucket, usage, properties = {}, listPath, changed }: BucketPanelProps): VNode {
@@ -88,7 +84,7 @@ function QuotaForm({ bucket, quotaBytes, saved }: QuotaFormProps): VNode {
     const wanted = parseBytes(size);
     if (size !== '' && !wanted)
       throw new Error(`quota: expected a size above 0, such as 10MB or 1.5GiB, or nothing. Write ${SIZE_FORMS}`);
-    await changeProperties(bucket, { quotaBytes: wanted });
+    await changeProperties(bucket, { quotaBytes: wanted ?? null });
     saved();
   };
   return (
@@ -128,8 +124,8 @@ function QuorumsForm({ bucket, properties, saved }: QuorumsFormProps): VNode {
     const level = parseLevel(writeR, 1);
     if (writeR !== '' && level === undefined) throw new Error(`r of writes: expected a number, ${LEVEL_NAMES}`);
     await changeProperties(bucket, {
-      ...('sloppy' in typed && { sloppy: sloppy === '' ? undefined : sloppy === 'true' }),
-      ...('writeR' in typed && { writeR: level }),
+      ...('sloppy' in typed && { sloppy: sloppy === '' ? null : sloppy === 'true' }),
+      ...('writeR' in typed && { writeR: level ?? null }),
     });
     saved();
   };

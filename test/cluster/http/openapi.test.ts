@@ -152,6 +152,7 @@ async function callViews(): Promise<void> {
 }
 
 async function callChanges(): Promise<void> {
+  await call('changeBucket', 204, { at: ['all'], body: { ttl: '1h', r: null } });
   await call('putBucket', 204, { at: ['all'], body: { r: 1, w: 'all', ttl: '1d', valueBytes: 100, quotaBytes: 1000 } });
   await call('getBucket', 200, { at: ['all'] });
   await call('getBucketUsage', 200, { at: ['b'] });

@@ -63,6 +63,9 @@ const CLIENTS: readonly ((turn: number) => Promise<void>)[] = [
     expect(await textOf('plain', 'k')).toBe('missing');
   },
   async (turn) => {
+    await client.bucket('configured').configure(turn % 2 === 0 ? { quotaBytes: turn + 1 } : { ttl: '1h' });
+  },
+  async (turn) => {
     await client.put('locks', 'k', `${turn}`, { idempotencyKey: `${turn}` });
     await client.put('locks', 'k', `${turn}`, { idempotencyKey: `${turn}` });
     expect(await textOf('locks', 'k')).toBe(`${turn}`);

@@ -154,7 +154,7 @@ describe('a cluster that is restored from backups', () => {
     await write('n1', 'k', 'v');
     await write('n1', 'deleted', 'v');
     await cluster.settle(cluster.node('n1').api.keys.write(remove('deleted', { w: 'all' })));
-    await cluster.settle(membershipOf('n1').proposals.putBucket('b', { r: 1 }, 5000));
+    await cluster.settle(membershipOf('n1').proposals.changeBucket('b', { properties: { r: 1 } }, 5000));
     const { context } = await write('n2', 'other', 'v');
     const before = stateOf('n1');
     await restoreAll([await backupOf(cluster, 'n3')]);

@@ -1,7 +1,9 @@
 /** The servers of one application start together. Each configures a bucket, and then writes to it. */
 import { beforeAll, expect, it } from 'vitest';
-import type { BucketProperties } from '../../../src/core/cluster/bucket-properties.ts';
+import type { BucketProperties, PropertyChanges } from '../../../src/core/cluster/bucket-properties.ts';
 import { sleep } from '../../../src/platform/contracts/ports.ts';
+import { PROTOCOL_VERSION_MIN } from '../../../src/platform/rpc/protocol.ts';
+import { OWN_VERSIONS } from '../../../src/platform/rpc/transport/handshake.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { errorOf, put } from '../../support/requests.ts';
 
@@ -34,4 +36,46 @@ it('no server can make a bucket linearizable that has had an ordinary write', as
   await cluster.settle(cluster.node('n1').api.keys.write(put('k', 'v', { bucket: 'used', w: 'all' })));
   const calls = cluster.ids.map((id) => errorOf(cluster.node(id).api.putBucket('used', { conflict: 'refuse' }, 5000)));
   for (const { message } of await cluster.settle(Promise.all(calls))) expect(message).toContain('never have been used');
+});
+
+const recordOf = (bucket: string) => cluster.node('n1').membership.view?.state.buckets.get(bucket);
+const change = (id: string, bucket: string, changes: PropertyChanges) =>
+  cluster.node(id).api.changeBucket(bucket, changes, 5000);
+
+it.each(['lww', 'refuse'] as const)('no change of other properties is lost beside one to %s', async (conflict) => {
+  for (let gapMs = 0; gapMs < 24; gapMs += 2) {
+    const bucket = `b${buckets++}`;
+    await cluster.settle(change('n1', bucket, { r: 1, w: 'all', ttl: '1d' }));
+    const later = (id: string, changes: PropertyChanges) =>
+      sleep(cluster.clock, gapMs).then(() => change(id, bucket, changes));
+    const calls = [change('n1', bucket, { conflict }), later('n2', { ttl: '1h' }), later('n3', { r: null })];
+    await cluster.settle(Promise.all(calls));
+    expect(recordOf(bucket), `after ${gapMs} ms`).toEqual({ conflict, w: 'all', ttl: '1h' });
+  }
+});
+
+it.each([null, 'siblings', 'lww'] as const)('a linearizable bucket refuses the conflict %s', async (conflict) => {
+  const bucket = `b${buckets++}`;
+  await cluster.settle(change('n1', bucket, { conflict: 'refuse' }));
+  const error = await cluster.settle(errorOf(change('n2', bucket, { conflict, ttl: '1h' })));
+  expect(error).toMatchObject({ code: 'conflict', details: { retryable: false } });
+  expect(recordOf(bucket)).toEqual({ conflict: 'refuse' });
+});
+
+it('beside a member of the previous release, a change keeps the other properties without a new command', async () => {
+  const mixed = new InProcessCluster({ partitions: 2 });
+  mixed.versions.set('n3', { ...OWN_VERSIONS, latest: PROTOCOL_VERSION_MIN });
+  const merging: string[] = [];
+  mixed.loses = (from, _to, message) => {
+    if (Buffer.from(message).includes('merges')) merging.push(from);
+    return false;
+  };
+  await mixed.start();
+  const { api } = mixed.node('n1');
+  for (const changes of [{ ttl: '1h', r: 1 }, { conflict: 'refuse' }, { r: null }] as const)
+    await mixed.settle(api.changeBucket('b', changes, 5000));
+  expect(await mixed.settle(errorOf(api.changeBucket('b', { conflict: null }, 5000)))).toMatchObject({
+    code: 'conflict',
+  });
+  expect([api.ownProperties('b'), merging]).toEqual([{ ttl: '1h', conflict: 'refuse' }, []]);
 });

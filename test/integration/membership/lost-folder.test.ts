@@ -83,7 +83,7 @@ describe('a member whose folder was emptied', () => {
       () => membershipOf('n3').leader !== undefined && membershipOf('n3').leader !== 'n1',
       'a leader',
     );
-    await cluster.settle(membershipOf('n2').proposals.putBucket('b', { r: 1 }, 5000));
+    await cluster.settle(membershipOf('n2').proposals.changeBucket('b', { properties: { r: 1 } }, 5000));
   });
 
   it('neither reads nor coordinates a partition until every other owner has been exchanged with', async () => {
@@ -356,7 +356,8 @@ describe('a member whose folder is an older copy', () => {
 
   it('has forgotten entries of the metadata log that it acknowledged, and is not counted on any more', async () => {
     const putBack = await putBackLater('n2');
-    for (let i = 0; i < 5; i++) await cluster.settle(membershipOf('n2').proposals.putBucket(`b${i}`, { r: 1 }, 5000));
+    for (let i = 0; i < 5; i++)
+      await cluster.settle(membershipOf('n2').proposals.changeBucket(`b${i}`, { properties: { r: 1 } }, 5000));
     await putBack();
     await whole('n2');
     await cluster.until(() => votersSeenBy('n1')?.length === 3, 'n2 to vote');

@@ -86,7 +86,7 @@ describe('members that have all moved at once', () => {
     await cluster.start();
     await cluster.stop('n1');
     // The log entries that n1 lacks keep it from becoming the leader.
-    await cluster.settle(cluster.node('n2').membership.proposals.putBucket('b', { r: 1 }, 5000));
+    await cluster.settle(cluster.node('n2').membership.proposals.changeBucket('b', { properties: { r: 1 } }, 5000));
     for (const id of cluster.ids.slice(1)) await cluster.stop(id);
     for (const id of cluster.ids) writeFile(cluster, id, [], { rpc: movedPort(id) });
     for (const id of cluster.ids.slice(1)) writeFile(cluster, id, ['n1'], { rpc: movedPort(id) });

@@ -59,7 +59,7 @@ describe('a majority that has gone back, and has written since (forks-are-notice
     const putBack = copy(MAJORITY);
     await cluster.start();
     for (let at = 0; at < changes; at++)
-      await cluster.settle(membershipOf('n3').proposals.putBucket(`lost${at}`, { r: 1 }, 5000));
+      await cluster.settle(membershipOf('n3').proposals.changeBucket(`lost${at}`, { properties: { r: 1 } }, 5000));
     await write('n1', 'other', 'tuesday', 'all');
     await leave();
     await stop(MAJORITY);
@@ -67,7 +67,7 @@ describe('a majority that has gone back, and has written since (forks-are-notice
     putBack();
     await cluster.start(MAJORITY);
     await write('n1', 'k', 'wednesday');
-    await cluster.settle(membershipOf('n1').proposals.putBucket('kept', { r: 1 }, 5000));
+    await cluster.settle(membershipOf('n1').proposals.changeBucket('kept', { properties: { r: 1 } }, 5000));
   }
 
   async function expectOneHistory(): Promise<void> {

@@ -97,7 +97,7 @@ describe('a cluster that is recovered from one data folder', () => {
 
   it('has every fully replicated write on all nodes, survives the loss of any two disks, and keeps its identity', async () => {
     for (let i = 0; i < 20; i++) await write('n1', `k${i}`, `v${i}`);
-    await cluster.settle(membershipOf('n1').proposals.putBucket('b', { r: 1 }, 5000));
+    await cluster.settle(membershipOf('n1').proposals.changeBucket('b', { properties: { r: 1 } }, 5000));
     const before = stateOf('n3');
     await lose('n1', 'n2');
     await cluster.crash('n3');

@@ -18,9 +18,9 @@ it('opens a bucket in the place of a node that was lost while it did, or says wh
   });
   await cluster.launch('n1');
   // Another node is faster, and a client has already written the first key.
-  const { putBucket } = api;
-  api.putBucket = async (...change) => {
-    await putBucket.apply(api, change);
+  const { changeBucket } = api;
+  api.changeBucket = async (...change) => {
+    await changeBucket.apply(api, change);
     throw new StoreError('conflict', 'the bucket must never have been used');
   };
   await cluster.settle(buckets.whenWritable('cache'));
@@ -60,7 +60,9 @@ it('rejects a write that has waited for a conversion, if that was reverted', asy
   const cluster = new InProcessCluster({ partitions: 2 });
   await cluster.start();
   const { api, membership } = cluster.node('n2');
-  await cluster.settle(membership.proposals.putBucket('cache', { conflict: 'refuse' }, 2000, 'closed'));
+  await cluster.settle(
+    membership.proposals.changeBucket('cache', { properties: { conflict: 'refuse' }, stage: 'closed' }, 2000),
+  );
   const buckets = new Buckets(api, cluster.clock);
   const rejection = errorOf(buckets.whenWritable('cache'));
   await cluster.settle(api.putBucket('cache', {}, 2000));
@@ -113,7 +115,9 @@ describe('a read that the creation of its bucket overtakes', () => {
     ['SUNION', '*0\r\n'],
   ])('waits for the end of the conversion: %s', async (command, reply) => {
     const { proposals } = cluster.node('n2').membership;
-    delayRead('get', () => proposals.putBucket('redis', { conflict: 'refuse' }, 2000, 'closed'));
+    delayRead('get', () =>
+      proposals.changeBucket('redis', { properties: { conflict: 'refuse' }, stage: 'closed' }, 2000),
+    );
     expect(await cluster.settle(connectRedis(cluster, 'n2')(command, 'a'))).toBe(reply);
   });
 

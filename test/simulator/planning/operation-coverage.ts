@@ -16,6 +16,7 @@ export const storedState = (change: KeyChange): string =>
 
 export function committedStates(command: Command): readonly string[] {
   const state = `committed: ${command.kind}`;
+  if (command.kind === 'bucket' && command.merges && command.stage === undefined) return [state, `${state} merged`];
   return command.kind === 'access' || command.kind === 'stage' ? [state, `${state} ${command.change.kind}`] : [state];
 }
 
@@ -38,6 +39,7 @@ export const ROUTES: Readonly<Record<string, Coverage>> = {
   runBatch: 'writes went as a batch',
   resumeChanges: 'feature: feeds',
   putBucket: 'committed: bucket',
+  changeBucket: 'committed: bucket merged',
   deleteBucket: 'committed: deleteBucket',
   putSettings: 'committed: settings',
   stageChange: 'committed: stage',

@@ -46,6 +46,16 @@ describe('the properties of a bucket', () => {
     expect((await http.request('GET', '/v1/buckets/used/usage')).json()).toMatchObject({ bucket: 'used', keys: 1 });
   });
 
+  test('are changed one by one with PATCH, where null resets one', async () => {
+    const patch = (body: string) => http.request('PATCH', '/v1/buckets/patched', [JSON_TYPE], body);
+    expect((await patch('{"r":1,"ttl":"1h"}')).status).toBe(204);
+    expect((await patch('{"r":null,"w":"ALL"}')).status).toBe(204);
+    expect(http.store.ownProperties('patched')).toEqual({ ttl: '1h', w: 'all' });
+    const detail = 'ttl: expected a time from 1s to 3650d, in s, m, h or d';
+    expect((await patch('{"ttl":"1 day"}')).json()).toMatchObject({ status: 400, field: 'ttl', detail });
+    expect((await patch('{"tll":null}')).json()).toMatchObject({ status: 400, field: 'tll' });
+  });
+
   test('can be put back as they were read', async () => {
     const { body } = await http.request('GET', '/v1/buckets/back');
     expect((await http.request('PUT', '/v1/buckets/back', [JSON_TYPE], body)).status).toBe(204);

@@ -3,7 +3,14 @@ import { validator } from 'hono/validator';
 import { z } from 'zod';
 import type { BucketsView, DeletionView, NodeApi } from '../../../admin/api.ts';
 import { isBucket } from '../../../core/bucket-name.ts';
-import { CONFLICT_NAMES, canonicalConflict, parseTtl, TTL_FORMS } from '../../../core/cluster/bucket-properties.ts';
+import {
+  type BucketProperties,
+  CONFLICT_NAMES,
+  canonicalConflict,
+  type PropertyChanges,
+  parseTtl,
+  TTL_FORMS,
+} from '../../../core/cluster/bucket-properties.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { Environment } from '../environment.ts';
 import { allow } from '../middleware/allow.ts';
@@ -13,24 +20,30 @@ import { confirmed, timeLeft } from './cluster-change.ts';
 import { quorumLevel } from './field-schemas.ts';
 import { accept, CHANGE_QUERY, parameter } from './validation.ts';
 
-function propertiesSchema(n: number, valueBytesMax: number) {
-  return fieldsOnly({
-    r: quorumLevel(n).exactOptional(),
-    w: quorumLevel(n).exactOptional(),
-    writeR: quorumLevel(n).exactOptional(),
-    sloppy: z.boolean({ error: 'expected true or false' }).exactOptional(),
-    conflict: z
-      .enum(CONFLICT_NAMES, { error: 'expected siblings, lww or linearizable' })
-      .transform(canonicalConflict)
-      .exactOptional(),
-    ttl: z
-      .string()
-      .refine((text) => parseTtl(text) !== undefined, { error: `expected a time ${TTL_FORMS}` })
-      .exactOptional(),
-    valueBytes: z.int().min(1).max(valueBytesMax).exactOptional(),
-    quotaBytes: z.int().min(1).exactOptional(),
-  });
+function propertySchemas(n: number, valueBytesMax: number) {
+  return {
+    r: quorumLevel(n),
+    w: quorumLevel(n),
+    writeR: quorumLevel(n),
+    sloppy: z.boolean({ error: 'expected true or false' }),
+    conflict: z.enum(CONFLICT_NAMES, { error: 'expected siblings, lww or linearizable' }).transform(canonicalConflict),
+    ttl: z.string().refine((text) => parseTtl(text) !== undefined, { error: `expected a time ${TTL_FORMS}` }),
+    valueBytes: z.int().min(1).max(valueBytesMax),
+    quotaBytes: z.int().min(1),
+  } satisfies Record<keyof BucketProperties, z.ZodType>;
 }
+
+/** A body with any of the properties. `field` makes the schema of its field from that of a property. */
+function bodyOf<Body>(field: (property: z.ZodType) => z.ZodType) {
+  return (n: number, valueBytesMax: number) => {
+    const properties = Object.entries(propertySchemas(n, valueBytesMax));
+    const fields = properties.map(([name, property]) => [name, field(property).exactOptional()]);
+    return fieldsOnly(Object.fromEntries(fields)) as z.ZodType<Body>;
+  };
+}
+
+const propertiesSchema = bodyOf<BucketProperties>((property) => property);
+const changesSchema = bodyOf<PropertyChanges>((property) => property.nullable());
 
 const LIST_QUERY = z.object({
   after: parameter((text) => (isBucket(text) ? text : undefined), 'the name of a bucket'),
@@ -55,6 +68,9 @@ export const bucketRoutes = new Hono<Environment>()
   })
   .put('/:bucket', allow('admin'), bucketName, accept({ query: CHANGE_QUERY, body: propertiesSchema }), (c) =>
     confirmed(c, (api, leftMs) => api.putBucket(c.req.valid('param').bucket, c.req.valid('json'), leftMs)),
+  )
+  .patch('/:bucket', allow('admin'), bucketName, accept({ query: CHANGE_QUERY, body: changesSchema }), (c) =>
+    confirmed(c, (api, leftMs) => api.changeBucket(c.req.valid('param').bucket, c.req.valid('json'), leftMs)),
   )
   .delete('/:bucket', allow('admin'), bucketName, accept({ query: CHANGE_QUERY }), async (c) => {
     const { bucket } = c.req.valid('param');

@@ -74,6 +74,7 @@ const SUMMARIES: Readonly<Record<string, Summary>> = {
   'GET /v1/buckets': ['buckets', 'listBuckets', 'List the buckets', json(views.BUCKETS)],
   'GET /v1/buckets/:bucket': ['buckets', 'getBucket', "Read a bucket's properties", PROPERTIES],
   'PUT /v1/buckets/:bucket': ['buckets', 'putBucket', "Replace all of a bucket's properties", CONFIRMED],
+  'PATCH /v1/buckets/:bucket': ['buckets', 'changeBucket', 'Change the named properties; null resets one', CONFIRMED],
   'DELETE /v1/buckets/:bucket': ['buckets', 'deleteBucket', 'Delete a bucket with its keys and properties', DELETED],
   'GET /v1/buckets/:bucket/usage': ['buckets', 'getBucketUsage', "Count a bucket's keys and bytes", json(views.USAGE)],
 

@@ -1,5 +1,4 @@
 import type { NodeApi } from '../../../admin/api.ts';
-import type { BucketProperties } from '../../../core/cluster/bucket-properties.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import { type Clock, sleep } from '../../../platform/contracts/ports.ts';
 import { wrongBucket } from '../protocol/errors.ts';
@@ -23,7 +22,7 @@ export class Buckets {
   private readonly rejected = new Map<string, { readonly error: StoreError; readonly atMs: number }>();
 
   constructor(
-    private readonly api: Pick<NodeApi, 'buckets' | 'consistency' | 'putBucket' | 'keys' | 'whyNoCoordinator'>,
+    private readonly api: Pick<NodeApi, 'buckets' | 'consistency' | 'changeBucket' | 'keys' | 'whyNoCoordinator'>,
     private readonly clock: Clock,
   ) {}
 
@@ -55,7 +54,7 @@ export class Buckets {
   /**
    * Waits while the bucket is converting, which rejects all requests. Undefined if it is not. A read creates no bucket,
    * but completes an interrupted conversion: a client that reads before it writes would otherwise never get further.
-   * Errors: as a read, and those of `putBucket`.
+   * Errors: as a read, and those of `changeBucket`.
    */
   whenReadable(bucket: string): Promise<void> | undefined {
     return this.isReady(bucket) || !this.isLinearizable(bucket) ? undefined : this.whenWritable(bucket);
@@ -76,7 +75,7 @@ export class Buckets {
     });
   }
 
-  /** Resolves once the bucket accepts writes. Errors: `conflict` if it is used in another way; those of `putBucket`. */
+  /** Resolves once the bucket accepts writes. Errors: `conflict` if it is used in another way; those of `changeBucket`. */
   whenWritable(bucket: string): Promise<void> {
     const rejected = this.isLinearizable(bucket) ? undefined : this.rejected.get(bucket);
     if (rejected !== undefined && this.clock.monotonicMs() < rejected.atMs + REJECTED_MS)
@@ -100,7 +99,7 @@ export class Buckets {
       if (api.consistency(bucket) !== 'converting') throw notReady;
       // That node was lost. This one completes the change, unless another has.
       const failure = await api
-        .putBucket(bucket, this.linearizableProperties(bucket), CREATE_MS)
+        .changeBucket(bucket, { conflict: 'refuse' }, CREATE_MS)
         .then(() => undefined, storeError);
       const rejection = await this.awaitServing(bucket, failure === undefined ? CREATE_MS : 0);
       if (rejection !== undefined) throw failure ?? rejection;
@@ -130,16 +129,12 @@ export class Buckets {
     }
   }
 
-  private linearizableProperties(bucket: string): BucketProperties {
-    return { ...this.api.buckets().find((one) => one.bucket === bucket)?.properties, conflict: 'refuse' };
-  }
-
   private async create(bucket: string): Promise<void> {
     const conflict = this.api.buckets().find((one) => one.bucket === bucket)?.properties.conflict;
     if (conflict === 'siblings' || conflict === 'lww')
       throw this.reject(bucket, conflict === 'lww' ? 'the last write wins there' : 'it keeps siblings');
     try {
-      await this.api.putBucket(bucket, this.linearizableProperties(bucket), CREATE_MS);
+      await this.api.changeBucket(bucket, { conflict: 'refuse' }, CREATE_MS);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       // Two nodes may create it concurrently: the slower one then finds the first keys.

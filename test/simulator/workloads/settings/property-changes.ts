@@ -1,5 +1,7 @@
+import type { PropertyChanges as Changes } from '../../../../src/core/cluster/bucket-properties.ts';
 import { bucketOf, epoch, keyOf } from '../../../../src/core/ids.ts';
 import type { QuorumLevel } from '../../../../src/core/quorum/quorum-spec.ts';
+import { FIRST_WITH_MERGES } from '../../../../src/features/buckets/buckets.ts';
 import type { GetResult, QuorumReport } from '../../../../src/replication/coordinator/api.ts';
 import { changeTo, put } from '../../../support/requests.ts';
 import type { Simulation } from '../../simulation.ts';
@@ -8,7 +10,7 @@ import { BucketWorkload, type Verdict } from './bucket-workload.ts';
 import { type Call, QUORUMS, type Quorums, readKey, send, TIMEOUT_MS, textsIn } from './call.ts';
 import { watchHintReports } from './hint-reports.ts';
 import { PropertyHistory } from './property-history.ts';
-import type { PropertyOperation, Update, Writer } from './property-plan.ts';
+import type { Change, PropertyOperation, Update, Writer } from './property-plan.ts';
 
 /** Long enough for a change to outlast a fault of its node, and to be committed late. */
 const CHANGE_TIMEOUT_MS = 8000;
@@ -30,16 +32,41 @@ export class PropertyChanges extends BucketWorkload<PropertyOperation> {
   }
 
   protected run(operation: PropertyOperation): void {
-    if (operation.kind !== 'change') return this.update(operation);
-    const { node, bucket, properties } = operation;
-    const call = send(
-      this.simulation,
-      node,
-      `set ${bucket} to ${JSON.stringify(properties)}`,
-      ({ api }, leftOf) => api.putBucket(bucket, properties, leftOf(CHANGE_TIMEOUT_MS)),
-      () => this.simulation.tally.note(`a bucket in use was set to ${properties.conflict}`),
-    );
-    this.historyOf(bucket).changed({ properties, call });
+    if (operation.kind === 'change') this.change(operation);
+    else this.update(operation);
+  }
+
+  private change({ node, ttlNode, bucket, properties }: Change): void {
+    const { simulation } = this;
+    const history = this.historyOf(bucket);
+    const noteConflict = () => simulation.tally.note(`a bucket in use was set to ${properties.conflict}`);
+    if (ttlNode === undefined || !this.canMerge(node) || !this.canMerge(ttlNode)) {
+      const call = send(
+        simulation,
+        node,
+        `set ${bucket} to ${JSON.stringify(properties)}`,
+        ({ api }, leftOf) => api.putBucket(bucket, properties, leftOf(CHANGE_TIMEOUT_MS)),
+        noteConflict,
+      );
+      history.changed({ properties, call });
+      return history.changedTtl({ properties, call });
+    }
+    const merge = (at: number, changes: Changes, onDone?: () => void): Call =>
+      send(
+        simulation,
+        at,
+        `merge ${JSON.stringify(changes)} into ${bucket}`,
+        ({ api }, leftOf) => api.changeBucket(bucket, changes, leftOf(CHANGE_TIMEOUT_MS)),
+        onDone,
+      );
+    const { conflict = null, r = null, w = null, sloppy = null, ttl = null, valueBytes = null } = properties;
+    history.changed({ properties, call: merge(node, { conflict, r, w, sloppy }, noteConflict) });
+    history.changedTtl({ properties, call: merge(ttlNode, { ttl, valueBytes }) });
+  }
+
+  /** Changes merge only once every member has started (docs/buckets.md). */
+  private canMerge(node: number): boolean {
+    return this.simulation.machine(node).node?.membership.folder.hasFormat(FIRST_WITH_MERGES) === true;
   }
 
   protected conclude(): Promise<void> {

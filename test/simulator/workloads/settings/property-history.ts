@@ -39,7 +39,9 @@ interface Write extends Dependent {
  * 3. It has its own `ttl`, or that of the last acknowledged change before it, or of a concurrent change.
  */
 export class PropertyHistory {
+  /** Of `conflict` and the quorums. A change that merges may set these or the `ttl` alone. */
   private readonly changes: Change[] = [];
+  private readonly ttlChanges: Change[] = [];
   private readonly writes: Write[] = [];
 
   constructor(
@@ -51,16 +53,24 @@ export class PropertyHistory {
     if (!change.call.isRejected) this.changes.push(change);
   }
 
+  changedTtl(change: Change): void {
+    if (!change.call.isRejected) this.ttlChanges.push(change);
+  }
+
   wrote(write: Write): void {
     this.writes.push(write);
   }
 
   /** Judges a request by each of the properties that may apply to it (rule current-view-first). */
-  verdictOn({ call, isCutOff }: Dependent, judge: (properties: BucketProperties) => Verdict): Verdict {
+  verdictOn(
+    { call, isCutOff }: Dependent,
+    judge: (properties: BucketProperties) => Verdict,
+    changes = this.changes,
+  ): Verdict {
     const isBroken = (verdict: Verdict): boolean => typeof verdict === 'object' && 'broken' in verdict;
-    const verdicts = this.propertiesFor(call, false).map(judge);
+    const verdicts = propertiesFor(changes, call, false).map(judge);
     if (!verdicts.every(isBroken)) return verdicts.find((verdict) => !isBroken(verdict));
-    const isExcused = isCutOff() && !this.propertiesFor(call, true).map(judge).every(isBroken);
+    const isExcused = isCutOff() && !propertiesFor(changes, call, true).map(judge).every(isBroken);
     return isExcused ? { excused: 'the node reached no peer with later properties' } : verdicts[0];
   }
 
@@ -87,24 +97,16 @@ export class PropertyHistory {
     const beats = (other: Write): boolean => clocks.areInOrder(write.call, other.call) && this.isUnderLww(other);
     const successor = writes.find((other) => isDone(other.call) && (other.seen.includes(text) || beats(other)));
     if (successor !== undefined) return { broken: `shows ${text} after ${successor.call.name}` };
-    return this.verdictOn(write, (properties) => {
+    const judgeTtl = (properties: BucketProperties): Verdict => {
       const ttlMs = ttlMsOf(write, properties);
       const hasTtl = clocks.earliest(write.call) + ttlMs <= expiresMs && expiresMs <= clocks.latest(nowMs) + ttlMs;
       return hasTtl ? 'kept' : { broken: `${text} expires at ${expiresMs}, with a ttl of ${ttlMs} ms` };
-    });
+    };
+    return this.verdictOn(write, judgeTtl, this.ttlChanges);
   }
 
   private ttlsOf(write: Write): readonly number[] {
-    return this.propertiesFor(write.call, write.isCutOff()).map((properties) => ttlMsOf(write, properties));
-  }
-
-  /** The properties that may apply to a request. `withOutdated`: also those that an acknowledged change has replaced. */
-  private propertiesFor(call: Call, withOutdated: boolean): readonly BucketProperties[] {
-    const acknowledged = withOutdated ? [] : this.changes.filter((change) => precedes(change.call, call));
-    const current = this.changes.filter(
-      (one) => one.call.calledMs <= call.doneMs && !acknowledged.some((later) => precedes(one.call, later.call)),
-    );
-    return [...current.map(({ properties }) => properties), ...(acknowledged.length === 0 ? [{}] : [])];
+    return propertiesFor(this.ttlChanges, write.call, write.isCutOff()).map((properties) => ttlMsOf(write, properties));
   }
 
   private mayGo(write: Write, writes: readonly Write[]): Verdict {
@@ -139,6 +141,15 @@ export class PropertyHistory {
       );
     return !isCutOff() && this.changes.some((one) => isLww(one) && precedes(one.call, call) && lasts(one));
   }
+}
+
+/** The properties that may apply to a request. `withOutdated`: also those that an acknowledged change has replaced. */
+function propertiesFor(changes: readonly Change[], call: Call, withOutdated: boolean): readonly BucketProperties[] {
+  const acknowledged = withOutdated ? [] : changes.filter((change) => precedes(change.call, call));
+  const current = changes.filter(
+    (one) => one.call.calledMs <= call.doneMs && !acknowledged.some((later) => precedes(one.call, later.call)),
+  );
+  return [...current.map(({ properties }) => properties), ...(acknowledged.length === 0 ? [{}] : [])];
 }
 
 const isLww = ({ properties }: Change): boolean => properties.conflict === 'lww';

@@ -12,9 +12,11 @@ interface Target {
   readonly bucket: string;
 }
 
-interface Change extends Target {
+export interface Change extends Target {
   readonly kind: 'change';
   readonly properties: BucketProperties;
+  /** If set, two concurrent changes merge: this node sets `ttl` and `valueBytes`, and `node` sets the others. */
+  readonly ttlNode?: number;
 }
 
 /** A read at `node`, and then concurrent writes with its context. */
@@ -38,9 +40,13 @@ export function withPropertyChanges(plan: Plan): Plan {
   const dice = new Dice(seedOf(plan.seed, 'bucket-settings'));
   const buckets = Array.from({ length: dice.whole(2, 5) }, (_, number) => `properties-${number}`);
   const quorumDice = new Dice(seedOf(plan.seed, 'bucket-settings') + 2);
+  const mergeDice = new Dice(seedOf(plan.seed, 'bucket-settings') + 3);
   const changes = buckets
     .flatMap((bucket) => drawChanges(dice, plan, bucket))
-    .map((change) => withSloppy(quorumDice, change));
+    .map((change) => withSloppy(quorumDice, change))
+    .map((change) =>
+      mergeDice.chance(0.5) ? change : { ...change, ttlNode: mergeDice.whole(0, plan.shape.nodes - 1) },
+    );
   const updates: Update[] = [];
   for (let id = dice.whole(60, 140); id > 0; id--) updates.push(drawUpdate(dice, plan, buckets, id, updates.at(-1)));
   return {
