@@ -14,7 +14,7 @@ export const EXCUSES = {
   'the retry read only its zone': 'With `local_quorum`, only the owners in the zone of the retry count',
   'a retry raced': "if a client's retry races its first attempt or another put",
   'a removed counter returned as 0': 'a removed counter can return as 0',
-  'a late increment removed the expiry': 'can remove an expiry that was set after it',
+  'an operation removed the expiry before the upgrade': 'an operation without a `ttl` still removes the expiry',
   'the attempts replaced different entries': 'have replaced different earlier additions',
   'the late attempt began a new value': 'The late attempt has begun a new set or map',
   'the operation removed what its owner lacked': 'its owner had not yet received all writes that the removal had seen',

@@ -94,6 +94,7 @@ export class TypedCopy {
     const { covered, added: current } = applyOperation(stored.siblings, operation, {
       ...{ dot, nowMs, causalClock: copy.causalClock, context: undefined, expiresMs: undefined, receipt: undefined },
       sums: [],
+      canKeepExpiry: !hasLegacyExpiry,
       timestamp: this.lastTimestamp,
       continues: (earlier) => mayContinue(copy.causalClock, { actor, counter: dot.counter }, earlier),
       ...more,

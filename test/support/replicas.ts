@@ -29,7 +29,7 @@ export function plainVersions(
   return {
     versions: new NewVersions({
       ...{ hlc, nowMs, lwwUntil, receiptMs: 600_000, objectBytes: 1 << 24 },
-      ...{ checksum32: () => 0, hash64: () => 0n },
+      ...{ checksum32: () => 0, hash64: () => 0n, hasFormat: () => true },
     }),
     lwwUntil,
     lwwProof: { until: lwwUntil, request: () => {} },

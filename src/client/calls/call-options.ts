@@ -106,7 +106,7 @@ export interface PutOptions extends DeleteOptions {
   readonly contentType?: string | undefined;
   /** Names are stored in lower case, so a name with a capital letter is rejected. */
   readonly meta?: Readonly<Record<string, string>> | undefined;
-  /** Time to live: `30s`, `15m`, `12h`, `30d`. Default: the bucket's. */
+  /** Time to live: `30s`, `15m`, `12h`, `30d`. Default: the bucket's. Without that, a counter, set or map keeps its expiry. */
   readonly ttl?: string | undefined;
   /**
    * Instead of `ttl`: a `Date`, the `expires` of an earlier result, or `never`. A text is ignored in a result that is

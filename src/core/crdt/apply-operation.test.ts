@@ -5,7 +5,6 @@ import { repairSiblings } from '../causality/anti-entropy.ts';
 import { dotSetOf } from '../causality/dot-set.ts';
 import { isReceiptPage } from '../versions/encoded-version.ts';
 import { openCrdtEntry } from '../versions/version.ts';
-import { orphanedExpiries } from './expiry-entry.ts';
 import { mergedValues } from './merged-value.ts';
 import type { Step } from './operation.ts';
 import { fieldHash } from './receipt-list.ts';
@@ -203,7 +202,9 @@ it('a removal does not end a value earlier than the last write has said', () => 
   expect(one.value).toBeUndefined();
   one.nowMs = 87;
   expect(change(87, remove('milk'))).toBeUndefined();
-  expect(orphanedExpiries(one.siblings)).toEqual(one.siblings);
+  one.nowMs = 88;
+  one.dropExpired();
+  expect(one.siblings).toEqual([]);
 });
 
 it('nor does a removal whose coordinator has none of the value', () => {

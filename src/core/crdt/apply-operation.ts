@@ -16,7 +16,9 @@ import {
   isValueEntry,
   isValueExpired,
   latestOf,
+  latestSetterOf,
   ownState,
+  setsExpiry,
   valuesOf,
 } from './entries.ts';
 import { type Expiry, expiryToCopy, removableAfterExpiry } from './expiry-entry.ts';
@@ -32,8 +34,10 @@ export interface OperationContext extends RemovalContext {
   /** Entries with a later one are concurrent: the operation replaces none of them. */
   readonly timestamp: Timestamp;
   readonly nowMs: number;
-  /** Infinite: never. Undefined: the same, except that a removal keeps the value's expiry. */
+  /** Infinite: never. Undefined: the value keeps its expiry. */
   readonly expiresMs: number | undefined;
+  /** False before folder format 10: only removals keep the expiry then, and counters have no entry for it. */
+  readonly canKeepExpiry: boolean;
   /** Undefined if the client does not retry the operation. */
   readonly receipt: NewReceipt | undefined;
 }
@@ -70,13 +74,23 @@ export function applyOperation(
   const { type, steps } = operation;
   const { entries, receipts } = decodeEntries(siblings);
   const ofValue = entries.filter((one) => one.type === type && isValueEntry(one));
-  const change = new DeltaBuilder(type, { entries: ofValue, receipts }, ctx);
+  const isRemoval = onlyRemoves(operation);
+  const change = new DeltaBuilder(type, { entries: ofValue, receipts }, ctx, expiryOfOperation(ctx, isRemoval));
   for (const step of steps) change.applyStep(step);
-  change.noteExpiry(onlyRemoves(operation));
+  change.noteExpiry(isRemoval);
   change.noteReceipts(steps);
   change.noteRemovedSums(entries);
   const sums = new LatestStates([...ctx.sums, ...change.counted]).all;
   return { covered: dotSetOf(change.covered), added: change.added, sums, unseen: dotSetOf(change.unseen) };
+}
+
+function expiryOfOperation(
+  { timestamp, nowMs, expiresMs, canKeepExpiry }: OperationContext,
+  isRemoval: boolean,
+): Expiry {
+  const isKept = expiresMs === undefined && (canKeepExpiry || isRemoval);
+  const keptAtMs = isKept ? nowMs : undefined;
+  return { timestamp, expiresMs: Number.isFinite(expiresMs) ? expiresMs : undefined, keptAtMs };
 }
 
 /** Collects the entries that the steps of one operation replace and add. */
@@ -95,8 +109,6 @@ class DeltaBuilder {
   private readonly expiredFields = new Map<string, FieldEntries>();
   /** The entries that have not expired, with those for the expiry. */
   private readonly current: readonly DecodedEntry[];
-  /** That of the new entries. */
-  private readonly expiresMs: number | undefined;
   /** When the value of the new entries began. Undefined: at their timestamp, or no entry of it expires. */
   private readonly sinceMs: number | undefined;
   /** The same for the entries that always record it: see {@link recordsBeginning}. */
@@ -112,6 +124,8 @@ class DeltaBuilder {
     private readonly type: CrdtType,
     private readonly before: DecodedEntries,
     private readonly ctx: OperationContext,
+    /** That of the new entries. */
+    private readonly expiry: Expiry,
   ) {
     const { nowMs } = ctx;
     const all = valuesOf(before.entries);
@@ -120,16 +134,19 @@ class DeltaBuilder {
     for (const one of current) if (one.entry.kind !== 'expiry') this.field(one.entry.field).entries.push(one);
     // The last of these entries stays, to expire entries that only other owners have.
     const expired = beyondLimit(all.filter((value) => isValueExpired(value, nowMs - EXPIRY_GRACE_MS)));
-    const last = latestOf(expired)?.sibling;
+    const last = latestSetterOf(expired)?.sibling;
     for (const { sibling } of expired) if (sibling !== last) this.covered.push(sibling.dot);
-    for (const one of all.filter((value) => isValueExpired(value, nowMs)).flatMap(removableAfterExpiry))
+    const ended = all.filter((value) => isValueExpired(value, nowMs));
+    for (const one of ended.flatMap(removableAfterExpiry))
       if (one.sibling !== last) this.field(one.entry.field, this.expiredFields).entries.push(one);
-    this.expiresMs = Number.isFinite(ctx.expiresMs) ? ctx.expiresMs : undefined;
-    const beganMs = current[0]?.sinceMs ?? expiryOf(all.at(-1) ?? []);
+    const endedMs = expiryOf(ended.at(-1) ?? []);
+    // An entry whose owner had missed the expiry names the beginning of the previous value.
+    const beginningOf = ({ sinceMs }: DecodedEntry): number => Math.max(sinceMs, endedMs ?? 0);
+    const beganMs = current[0] === undefined ? endedMs : beginningOf(current[0]);
     // The timestamp may be that of the read before the write. An entry that began then would revive the expired value.
     const isLate = beganMs !== undefined && beganMs > timestampMs(ctx.timestamp);
     this.sinceMs = isLate || current.some(({ expiresMs }) => expiresMs !== undefined) ? beganMs : undefined;
-    const recorded = current.filter(({ entry }) => recordsBeginning(type, entry)).map(({ sinceMs }) => sinceMs);
+    const recorded = current.filter(({ entry }) => recordsBeginning(type, entry)).map(beginningOf);
     this.beganMs = recorded.length === 0 ? this.sinceMs : Math.min(this.sinceMs ?? Infinity, ...recorded);
   }
 
@@ -154,13 +171,22 @@ class DeltaBuilder {
 
   /** Call it after all steps. */
   noteExpiry(isRemoval: boolean): void {
-    const { timestamp, expiresMs } = this.ctx;
-    const keepsExpiry = isRemoval && expiresMs === undefined;
-    if (this.type === 'counter' || (keepsExpiry && this.covered.length + this.added.length === 0)) return;
-    const expiry = keepsExpiry ? expiryToCopy(this.current) : { timestamp, expiresMs: this.expiresMs };
-    const earlier = this.current.filter(({ entry }) => entry.kind === 'expiry');
-    if (expiry === undefined || earlier.some((one) => this.isLater(one))) return;
-    for (const { sibling } of earlier) this.covered.push(sibling.dot);
+    const isCounter = this.type === 'counter';
+    if (isCounter && !this.ctx.canKeepExpiry) return;
+    if (setsExpiry(this.expiry)) return this.addExpiryEntry(this.expiry);
+    if (this.covered.length + this.added.length === 0) return;
+    const copy = expiryToCopy(this.current);
+    if (copy !== undefined) this.addExpiryEntry(copy);
+    // This entry only records the beginning, as the sums of a counter do.
+    if (!isRemoval && !isCounter) this.addExpiryEntry(this.expiry);
+  }
+
+  /** A setter's entry replaces all earlier ones. One that keeps the expiry replaces only its like. */
+  private addExpiryEntry(expiry: Expiry): void {
+    const entries = this.current.filter(({ entry }) => entry.kind === 'expiry');
+    const alike = entries.filter((one) => setsExpiry(one) === setsExpiry(expiry));
+    if (alike.some(({ timestamp }) => timestamp > expiry.timestamp)) return;
+    for (const one of setsExpiry(expiry) ? entries : alike) this.cover(one);
     this.add({ kind: 'expiry', field: '' }, expiry);
   }
 
@@ -234,7 +260,7 @@ class DeltaBuilder {
     this.hashes.add(hash);
     const entry = incrementedSum(mine, { field, by, dot: first }, this.before.receipts);
     this.increments.push({ by, field: hash, since: entry.since });
-    // A sum that a later operation has written keeps the expiry that this has set.
+    // A sum that a later operation has written still says of the expiry what that has said.
     const sibling = this.add(entry, latestOf(mine.filter((one) => this.isLater(one))));
     if (context === undefined || mine.every((one) => hasDot(context, one.sibling.dot)))
       this.counted.push(ownState(sibling.dot, entry), ...entry.others);
@@ -281,10 +307,9 @@ class DeltaBuilder {
     return true;
   }
 
-  private add(entry: CrdtEntry, expiry?: Expiry): Sibling {
-    const { timestamp, expiresMs } = expiry ?? { timestamp: this.ctx.timestamp, expiresMs: this.expiresMs };
+  private add(entry: CrdtEntry, { timestamp, expiresMs, keptAtMs } = this.expiry): Sibling {
     const sinceMs = recordsBeginning(this.type, entry) ? this.beganMs : this.sinceMs;
-    return this.addVersion(encodeEntry(this.type, entry, { timestamp, expiresMs, sinceMs }));
+    return this.addVersion(encodeEntry(this.type, entry, { timestamp, expiresMs, sinceMs, keptAtMs }));
   }
 
   private addVersion(version: Uint8Array): Sibling {

@@ -429,8 +429,7 @@ describe('a value that expires', () => {
           for (const copy of Object.values(owners)) if (copy !== at) copy.take(sent);
           if (isRemoved) due.members.delete(member);
           else due.members.add(member);
-          if (due.members.size === 0) due.expiresMs = undefined;
-          else if (!isRemoved || ttlMs !== undefined) due.expiresMs = expiresMs;
+          due.expiresMs = expiresMs ?? due.expiresMs;
           check();
         }
       }),

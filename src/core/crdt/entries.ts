@@ -19,7 +19,7 @@ import { compareDots, type Dot } from '../causality/dot.ts';
 import { addDots, type DotSet, dotSetOf, hasDot, readDotSet, without, writeDotSet } from '../causality/dot-set.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { dotsOfSiblings } from '../causality/sibling-list.ts';
-import { type Timestamp, timestampMs } from '../causality/timestamp.ts';
+import { NO_TIMESTAMP, type Timestamp, timestampMs } from '../causality/timestamp.ts';
 import { isCrdtEntry, isExpiryVersion, isReceiptPage, isRemoval } from '../versions/encoded-version.ts';
 import { CRDT_TYPES, type CrdtType, encodeVersion, headOf, openCrdtEntry } from '../versions/version.ts';
 import { fieldHash, ReceiptList } from './receipt-list.ts';
@@ -30,7 +30,7 @@ export type CrdtEntry =
   | SumEntry
   | { readonly kind: 'member'; readonly field: string; readonly member: string }
   | { readonly kind: 'register'; readonly field: string; readonly json: string }
-  /** Says when a set or map expires ({@link ./expiry-entry.ts}). */
+  /** Says when a value began and when it expires ({@link ./expiry-entry.ts}). */
   | { readonly kind: 'expiry'; readonly field: '' }
   | Removal
   | RemovedSums;
@@ -74,6 +74,8 @@ export interface DecodedEntry {
   readonly expiresMs: number | undefined;
   /** When the value began, as far as the writer of the entry knew: with this entry, or earlier. */
   readonly sinceMs: number;
+  /** When the entry was stored, if its operation has kept the expiry. Undefined if it has set one, or "never". */
+  readonly keptAtMs: number | undefined;
   readonly entry: CrdtEntry;
   /** The state of a sum. An entry with several sums is listed once for each of them. */
   readonly state?: SumState;
@@ -108,13 +110,16 @@ export function decodeEntries(siblings: readonly Sibling[]): DecodedEntries {
     else if (crdtTag !== undefined) {
       const sinceMs = value.varint() || timestampMs(timestamp);
       const entry = readEntry(value);
+      const keptAtMs = value.remaining === 0 ? undefined : timestampMs(timestamp) + value.signed();
+      value.end();
+      const type = crdtTag;
       // Spreads with further fields behind them would double the time.
-      if (entry.kind !== 'sum') entries.push({ sibling, type: crdtTag, timestamp, expiresMs, sinceMs, entry });
+      if (entry.kind !== 'sum') entries.push({ sibling, type, timestamp, expiresMs, sinceMs, keptAtMs, entry });
       else {
         const own = ownState(sibling.dot, entry);
-        entries.push({ sibling, type: crdtTag, timestamp, expiresMs, sinceMs, entry, state: own });
+        entries.push({ sibling, type, timestamp, expiresMs, sinceMs, keptAtMs, entry, state: own });
         for (const state of entry.others)
-          entries.push({ sibling, type: crdtTag, timestamp, expiresMs, sinceMs, entry, state });
+          entries.push({ sibling, type, timestamp, expiresMs, sinceMs, keptAtMs, entry, state });
       }
       if (entry.kind === 'removed sums') removed.push(entry);
     }
@@ -173,13 +178,16 @@ export function isValueEntry({ entry: { kind } }: DecodedEntry): boolean {
  * The entries of each value, without removals. Usually there is one. A writer that does not know the value begins
  * another one. The two are one value, and expire together, unless the first had expired by then: what has expired must
  * not come back with a write that knows nothing of it.
+ *
+ * An entry that keeps the expiry belongs to the value of the moment at which it was stored. Its owner may have missed
+ * the expiry: the entry must then neither be lost with the old value, nor revive it.
  */
 export function valuesOf(entries: readonly DecodedEntry[]): readonly (readonly DecodedEntry[])[] {
   return CRDT_TYPES.flatMap((type) => {
     const ofType = entries.filter((one) => one.type === type && isValueEntry(one));
     if (ofType.every(neverExpires)) return ofType.length === 0 ? [] : [ofType];
     // The order of a value's entries makes its ETag, so it must not depend on an expired value beside it.
-    return splitByExpiry(ofType.toSorted((a, b) => a.sinceMs - b.sinceMs)).map((value) =>
+    return splitByExpiry(ofType.toSorted(compareByJoining)).map((value) =>
       value.every(neverExpires) ? value.toSorted((a, b) => compareDots(a.sibling.dot, b.sibling.dot)) : value,
     );
   });
@@ -187,26 +195,47 @@ export function valuesOf(entries: readonly DecodedEntry[]): readonly (readonly D
 
 const neverExpires = ({ expiresMs }: DecodedEntry): boolean => expiresMs === undefined;
 
+/** The moment at which the entry is part of its value. */
+const joinedMs = ({ keptAtMs, sinceMs }: DecodedEntry): number => keptAtMs ?? sinceMs;
+
+/** Within one millisecond, the entries that keep the expiry come last, and in the order of their operations. */
+function compareByJoining(a: DecodedEntry, b: DecodedEntry): number {
+  const keptAt = (one: DecodedEntry): Timestamp => (setsExpiry(one) ? NO_TIMESTAMP : one.timestamp);
+  return joinedMs(a) - joinedMs(b) || keptAt(a) - keptAt(b);
+}
+
 function splitByExpiry(entries: readonly DecodedEntry[]): readonly (readonly DecodedEntry[])[] {
   const values: DecodedEntry[][] = [];
-  let latest: DecodedEntry | undefined;
+  let value: DecodedEntry[] | undefined;
+  let setter: DecodedEntry | undefined;
   for (const one of entries) {
-    const value = values.at(-1);
-    const hadExpired = (latest?.expiresMs ?? Number.POSITIVE_INFINITY) <= one.sinceMs;
-    if (value === undefined || (hadExpired && value.at(-1)?.sinceMs !== one.sinceMs)) {
-      values.push([one]);
-      latest = one;
-    } else {
-      value.push(one);
-      latest = later(latest, one);
+    if (value === undefined || (setter !== undefined && followsExpiry(one, setter, value))) {
+      value = [];
+      values.push(value);
+      setter = undefined;
     }
+    value.push(one);
+    if (setsExpiry(one)) setter = later(setter, one);
   }
   return values;
 }
 
-/** When the value expires: as a whole, at the time that its latest entry names. */
+/** Whether the entry comes too late for the value, whose expiry `setter` decides. */
+function followsExpiry(one: DecodedEntry, setter: DecodedEntry, value: readonly DecodedEntry[]): boolean {
+  if (joinedMs(one) < (setter.expiresMs ?? Number.POSITIVE_INFINITY)) return false;
+  // A value can expire in the very millisecond of its operations.
+  return setsExpiry(one) ? value.at(-1)?.sinceMs !== one.sinceMs : one.timestamp > setter.timestamp;
+}
+
+export const setsExpiry = ({ keptAtMs }: Pick<DecodedEntry, 'keptAtMs'>): boolean => keptAtMs === undefined;
+
+/** The entry that decides when the value expires: the latest that sets an expiry, or "never". */
+export const latestSetterOf = (value: readonly DecodedEntry[]): DecodedEntry | undefined =>
+  value.reduce<DecodedEntry | undefined>((latest, one) => (setsExpiry(one) ? later(latest, one) : latest), undefined);
+
+/** When the value expires, which it does as a whole. */
 export function expiryOf(value: readonly DecodedEntry[]): number | undefined {
-  return latestOf(value)?.expiresMs;
+  return latestSetterOf(value)?.expiresMs;
 }
 
 export function isValueExpired(value: readonly DecodedEntry[], nowMs: number): boolean {
@@ -291,10 +320,12 @@ interface EntryTimes {
   readonly expiresMs?: number | undefined;
   /** Undefined if the value begins with this entry. */
   readonly sinceMs?: number | undefined;
+  /** See {@link DecodedEntry.keptAtMs}. Only from folder format 10 on. */
+  readonly keptAtMs?: number | undefined;
 }
 
 export function encodeEntry(crdtTag: CrdtType, entry: CrdtEntry, times: EntryTimes): Uint8Array {
-  const { timestamp, sinceMs = 0 } = times;
+  const { timestamp, sinceMs = 0, keptAtMs } = times;
   const isTombstone = entry.kind === 'removal' || entry.kind === 'removed sums';
   const out = scratch
     .reset()
@@ -302,6 +333,7 @@ export function encodeEntry(crdtTag: CrdtType, entry: CrdtEntry, times: EntryTim
     .u8(KINDS.indexOf(kindOf(entry)))
     .string(entry.field);
   writeRest(out, entry);
+  if (keptAtMs !== undefined && !isTombstone) out.signed(keptAtMs - timestampMs(timestamp));
   const expiresMs = isTombstone ? undefined : times.expiresMs;
   const value = out.view();
   return encodeVersion({ timestamp, expiresMs, isTombstone, crdtTag, receipts: [], contentType: '', meta: [], value });
@@ -337,12 +369,6 @@ export function receiptsVersion(value: Uint8Array, timestamp: Timestamp, expires
 function readEntry(source: ByteReader): CrdtEntry {
   const kind = KINDS[source.u8()];
   const field = source.string();
-  const entry = readRest(kind, field, source);
-  source.end();
-  return entry;
-}
-
-function readRest(kind: (typeof KINDS)[number] | undefined, field: string, source: ByteReader): CrdtEntry {
   switch (kind) {
     case 'sum':
       return { kind, field, since: source.varint(), sum: source.signed(), others: NO_STATES };

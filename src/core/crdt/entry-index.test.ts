@@ -33,7 +33,7 @@ const changes = fc.array(
   fc.record({
     by: fc.constantFrom(actor(1, 1), actor(2, 1)),
     steps: fc.array(fc.constantFrom(...FIELDS).chain(stepOn), { minLength: 1, maxLength: 3 }),
-    ttlMs: fc.option(fc.constantFrom(5, 1000), { nil: undefined, freq: 2 }),
+    ttlMs: fc.option(fc.constantFrom(5, 1000, Number.POSITIVE_INFINITY), { nil: undefined, freq: 2 }),
     repeats: fc.boolean(),
   }),
   { maxLength: 30 },
@@ -50,7 +50,7 @@ const outcome = (run: () => OperationDelta): unknown => {
 it('finds all that decides what an operation changes', () => {
   let found = 0;
   fc.assert(
-    fc.property(changes, fc.constantFrom(undefined, 1000), (all, ttlMs) => {
+    fc.property(changes, fc.constantFrom(undefined, 1000), fc.nat(10), (all, ttlMs, upgradeMs) => {
       let container: Container = EMPTY_CONTAINER;
       let count = 1;
       let nowMs = 0;
@@ -60,6 +60,7 @@ it('finds all that decides what an operation changes', () => {
           dot: { actor: by, counter: count },
           ...{ timestamp: (++nowMs * 1024) as Timestamp, nowMs, causalClock: EMPTY_DOTS, context: undefined, sums: [] },
           expiresMs: ttlMs === undefined ? undefined : nowMs + ttlMs,
+          canKeepExpiry: nowMs > upgradeMs,
           continues: (earlier) => earlier.actor === by,
           receipt: repeats ? { fingerprint: count, digest: 0, expiresMs: 1e6 } : undefined,
         };

@@ -21,8 +21,9 @@ import {
   entryName,
   isValueEntry,
   isValueExpired,
-  latestOf,
+  latestSetterOf,
   outlivesValue,
+  setsExpiry,
 } from './entries.ts';
 import type { Operation } from './operation.ts';
 
@@ -73,11 +74,12 @@ class EntryIndex {
   /** When the value began, by its first entry. Entries that disagree may belong to another value, if it expires. */
   private sinceMs: number | undefined;
   private otherStartCount = 0;
-  /** No sibling, and no entry of a field, has a later timestamp. */
+  /** No sibling has a later timestamp. */
   private lastTimestamp = NO_TIMESTAMP;
-  private lastFieldTimestamp = NO_TIMESTAMP;
-  /** The entry of a field that was written last. Undefined if it has gone. */
-  private latest: DecodedEntry | undefined;
+  /** The entries of fields that set the expiry: their number, a bound of their timestamps, and the latest, if known. */
+  private setterCount = 0;
+  private lastSetterTimestamp = NO_TIMESTAMP;
+  private latestSetter: DecodedEntry | undefined;
 
   change({ removed, added }: Difference): void {
     for (const sibling of removed) this.count(sibling, -1);
@@ -96,19 +98,16 @@ class EntryIndex {
       for (const one of this.byName.get(name) ?? NO_SIBLINGS) found.add(one);
     }
     if (this.expiring > 0) {
-      // The value expires when its latest entry says so, whatever is removed.
-      const latest = this.latestOf(siblings);
-      const isOneValue = this.otherStartCount === 0 && latest?.expiresMs !== undefined;
-      if (!isOneValue) return undefined;
-      found.add(latest.sibling);
+      if (this.otherStartCount > 0) return undefined;
+      // The value expires when its latest setter says so, whatever is removed.
+      if (this.setterCount > 0) {
+        this.latestSetter ??= latestSetterOf(decodeEntries(siblings).entries.filter(isFieldEntry));
+        if (this.latestSetter?.expiresMs === undefined) return undefined;
+        found.add(this.latestSetter.sibling);
+      }
       if (isValueExpired(decodeEntries([...found]).entries.filter(isValueEntry), nowMs)) return undefined;
     }
     return { siblings: inOrder([...found]), lastTimestamp: this.lastTimestamp };
-  }
-
-  private latestOf(siblings: Siblings): DecodedEntry | undefined {
-    this.latest ??= latestOf(decodeEntries(siblings).entries.filter(isFieldEntry));
-    return this.latest;
   }
 
   private count(sibling: Sibling, by: 1 | -1): void {
@@ -127,7 +126,7 @@ class EntryIndex {
   }
 
   private countField(decoded: DecodedEntry, by: 1 | -1): void {
-    const { entry, sibling, timestamp } = decoded;
+    const { entry, sibling } = decoded;
     const member = entry.kind === 'member' ? entry.member : undefined;
     const name = entryName(entry.field, member);
     const others = (this.byName.get(name) ?? NO_SIBLINGS).filter((one) => one !== sibling);
@@ -139,18 +138,24 @@ class EntryIndex {
       if (count > 0) this.members.set(entry.field, count);
       else this.members.delete(entry.field);
     }
+    if (setsExpiry(decoded)) this.countSetter(decoded, by);
+  }
+
+  private countSetter(setter: DecodedEntry, by: 1 | -1): void {
+    const { latestSetter: latest } = this;
+    this.setterCount += by;
     if (by === -1) {
-      if (sibling === this.latest?.sibling) this.latest = undefined;
-    } else if (timestamp > this.lastFieldTimestamp || (this.latest !== undefined && isLater(decoded, this.latest))) {
-      this.latest = decoded;
-      this.lastFieldTimestamp = timestamp;
+      if (setter.sibling === latest?.sibling) this.latestSetter = undefined;
+    } else if (setter.timestamp > this.lastSetterTimestamp || (latest !== undefined && isLater(setter, latest))) {
+      this.latestSetter = setter;
+      this.lastSetterTimestamp = setter.timestamp;
     }
   }
 }
 
 const isFieldEntry = (decoded: DecodedEntry): boolean => isValueEntry(decoded) && decoded.entry.kind !== 'expiry';
 
-/** Orders entries like {@link latestOf}, but for any order in which they come. */
+/** Orders entries like {@link latestSetterOf}, but for any order in which they come. */
 const isLater = (one: DecodedEntry, other: DecodedEntry): boolean =>
   one.timestamp > other.timestamp ||
   (one.timestamp === other.timestamp && compareDots(one.sibling.dot, other.sibling.dot) > 0);

@@ -18,8 +18,8 @@ const operate = (copy: TypedCopy, steps: readonly Step[], expiresMs?: number, mo
 /** Three owners that have `a` with the first expiry, and then `b` and `c` with the second. */
 function ownersWith(first: number, second: number, hasLegacyExpiry = false): [TypedCopy, TypedCopy, TypedCopy] {
   const [one, two, three] = [new TypedCopy(actor(1)), new TypedCopy(actor(2)), new TypedCopy(actor(3))];
-  operate(one, [add('a')], first === NEVER ? undefined : first, { hasLegacyExpiry });
-  operate(one, [add('b'), add('c')], second === NEVER ? undefined : second, { hasLegacyExpiry });
+  operate(one, [add('a')], first, { hasLegacyExpiry });
+  operate(one, [add('b'), add('c')], second, { hasLegacyExpiry });
   for (const copy of [two, three]) copy.takeAllFrom(one);
   return [one, two, three];
 }
@@ -29,7 +29,7 @@ const kindsIn = (copy: TypedCopy) => decodeEntries(copy.siblings).entries.map(({
 describe.each([
   ['this release', false],
   ['0.7.0', true],
-])('a removal from a set that %s has written (removals-keep-expiry)', (_, isLegacy) => {
+])('a removal from a set that %s has written (operations-keep-expiry)', (_, isLegacy) => {
   it.each([
     [SOON, LATER],
     [LATER, SOON],
@@ -121,10 +121,7 @@ it('so does a second such operation, after one that has removed the expiry', () 
   expect(one.value).toEqual(['d', 'e']);
 });
 
-it('a set has one entry for its expiry, and a counter none', () => {
-  const counter = new TypedCopy(actor(1));
-  counter.operate({ type: 'counter', steps: [increment(1)] }, { expiresMs: SOON });
-  expect(kindsIn(counter)).toEqual(['sum']);
+it('a set has one entry for its expiry', () => {
   expect(kindsIn(ownersWith(NEVER, NEVER)[0])).toEqual(['member', 'member', 'member', 'expiry']);
 });
 

@@ -3,7 +3,7 @@ import type { Sibling } from '../causality/sibling-list.ts';
 import { CRDT_TYPES, type CrdtType } from '../versions/version.ts';
 import { CRDT_RULES } from './crdt-rules.ts';
 import { duplicateIncrements } from './duplicate-increments.ts';
-import { type DecodedEntry, decodeEntries, isValueEntry, latestOf, removalsFrom } from './entries.ts';
+import { type DecodedEntry, decodeEntries, expiryOf, isValueEntry, latestOf, removalsFrom } from './entries.ts';
 import type { SumState } from './sum-states.ts';
 
 export interface MergedValue {
@@ -14,6 +14,7 @@ export interface MergedValue {
   readonly operation: string;
   /** The entry that was written last. */
   readonly latest: DecodedEntry;
+  readonly expiresMs: number | undefined;
   /** The dots of all entries, and of removals that affect the value. */
   readonly dots: readonly Dot[];
   readonly sums: readonly SumState[];
@@ -26,9 +27,10 @@ export function mergedValues(siblings: readonly Sibling[]): readonly MergedValue
     const entries = decoded.entries.filter((one) => one.type === type && isValueEntry(one));
     const latest = latestOf(entries);
     const content = entries.filter(({ entry }) => entry.kind !== 'expiry');
-    if (latest === undefined || content.length === 0) return [];
+    const latestContent = latestOf(content);
+    if (latest === undefined || latestContent === undefined) return [];
     const duplicates = duplicateIncrements({ entries, receipts: decoded.receipts });
-    const [json, operation] = CRDT_RULES[type].render(content, latest, duplicates);
+    const [json, operation] = CRDT_RULES[type].render(content, latestContent, duplicates);
     const dots: Dot[] = [];
     const sums: SumState[] = [];
     for (const { sibling, state } of entries) {
@@ -36,6 +38,6 @@ export function mergedValues(siblings: readonly Sibling[]): readonly MergedValue
       if (state !== undefined) sums.push(state);
     }
     for (const { sibling } of removalsFrom(entries, decoded.entries)) dots.push(sibling.dot);
-    return { type, json, operation, latest, dots, sums };
+    return { type, json, operation, latest, expiresMs: expiryOf(entries), dots, sums };
   });
 }

@@ -89,6 +89,7 @@ function createReplicas({ config, ports, membership, common, nowMs }: NodeBase, 
     lwwUntil: lwwUntilOf,
     receiptMs: config.timeouts.idempotencyMs,
     objectBytes: config.limits.objectBytes,
+    hasFormat: (format) => membership.folder.hasFormat(format),
     withoutSpent,
   });
   const replicas = new Replicas({

@@ -41,8 +41,8 @@ export function viewsOf(visible: readonly Sibling[]): readonly SiblingView[] {
 
 const isMerged = ({ merged }: SiblingView): boolean => merged !== undefined;
 
-function mergedView({ type, json, operation, latest, dots, sums }: MergedValue): SiblingView {
-  const { sibling, timestamp, expiresMs } = latest;
+function mergedView({ type, json, operation, latest, expiresMs, dots, sums }: MergedValue): SiblingView {
+  const { sibling, timestamp } = latest;
   return {
     dot: sibling.dot,
     value: Buffer.from(json),

@@ -67,6 +67,7 @@ class Owner {
         lwwUntil: () => until,
         receiptMs: 600_000,
         objectBytes: 1 << 24,
+        hasFormat: () => true,
       },
       ...hashes,
     };

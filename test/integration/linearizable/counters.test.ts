@@ -128,6 +128,19 @@ it('does not grow beyond the valueBytes of its bucket', async () => {
   expect([await write(add(-1)), await write(add(-990)), await write(add(2))]).toEqual([['998'], ['8'], ['10']]);
 });
 
+it('an increment keeps the expiry, unless its request or its bucket sets one', async () => {
+  const { cluster, keys } = await start();
+  const expiry = async (request: WriteRequest) => (await cluster.settle(keys().write(request))).written?.expiresMs;
+  const first = await expiry(add(1, { ttlMs: 60_000 }));
+  expect(first).toBeDefined();
+  for (const _ of cluster.ids) expect(await expiry(add(1))).toBe(first);
+  expect(await expiry(add(1, { ttlMs: Number.POSITIVE_INFINITY }))).toBeUndefined();
+  expect(await expiry(add(1, { idempotencyKey: 'a' }))).toBeUndefined();
+  await cluster.settle(cluster.node('n1').api.putBucket('b', { ttl: '1h' }, 2000));
+  expect(await expiry(add(1, { idempotencyKey: 'a' }))).toBeUndefined();
+  expect(await expiry(add(1))).toBeGreaterThan(first ?? 0);
+});
+
 it('with keepttl, the ttl applies only to a new counter', async () => {
   const { cluster, keys, write } = await start();
   const expiry = async (request: WriteRequest) => (await cluster.settle(keys().write(request))).written?.expiresMs;

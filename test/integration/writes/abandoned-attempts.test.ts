@@ -79,7 +79,7 @@ describe.each([3, 5])('on %i nodes, a first attempt that arrives after its ttl h
     const { cluster, other, third, write, firstAttempt, call, retryElsewhere, heal, read } = await start(nodes);
     await write(third, firstAttempt(operation(type, increment(100, field), { w: 'all' })));
     await retryElsewhere(operation(type, increment(1, field), { ttlMs: 4000 }));
-    await call(operation(type, increment(1, field)));
+    await call(operation(type, increment(1, field), { ttlMs: Number.POSITIVE_INFINITY }));
     await cluster.pass(5000);
     await write(other, firstAttempt(operation(type, increment(1, field))));
     await heal();

@@ -10,6 +10,7 @@ import { METHOD } from '../../support/methods.ts';
 import { errorOf, get, put, remove, valuesOf } from '../../support/requests.ts';
 
 const HOUR_MS = 3_600_000;
+const NEVER = Number.POSITIVE_INFINITY;
 const REPAIRS: readonly unknown[] = [METHOD.sync, METHOD.unchanged, METHOD.missing, METHOD.compare];
 
 const operation = (type: CrdtType, step: Step, more: Partial<WriteRequest> = {}): WriteRequest =>
@@ -295,7 +296,27 @@ describe('an increment', () => {
   });
 });
 
-describe('a removal (removals-keep-expiry)', () => {
+describe.each([
+  ['set', add('a')],
+  ['counter', increment(1)],
+  ['map', increment(1, 'a')],
+] as const)('an operation on a %s (operations-keep-expiry)', (type, step) => {
+  it('keeps the expiry, unless its request or its bucket sets one', async () => {
+    const { cluster, stale, other, outsider, write } = await startCluster(5);
+    const expiryAfter = async (node: string, ttlMs?: number) => {
+      await write(node, operation(type, step, { ttlMs }));
+      return (await cluster.settle(cluster.node(stale).api.keys.get(get('k')))).siblings[0]?.expiresMs;
+    };
+    const first = await expiryAfter(stale, 60_000);
+    expect(first).toBeDefined();
+    for (const node of [stale, other, outsider]) expect(await expiryAfter(node)).toBe(first);
+    expect([await expiryAfter(outsider, NEVER), await expiryAfter(other)]).toEqual([undefined, undefined]);
+    await cluster.settle(cluster.node(outsider).api.putBucket('b', { ttl: '1h' }, 2000));
+    expect(await expiryAfter(outsider)).toBeGreaterThan(first ?? 0);
+  });
+});
+
+describe('a removal (operations-keep-expiry)', () => {
   async function expiryAfter(ttlMs: number | undefined) {
     const { cluster, stale, outsider, write } = await startCluster(5);
     await cluster.settle(cluster.node(outsider).api.putBucket('b', { ttl: '10s' }, 2000));
@@ -316,9 +337,9 @@ describe('a removal (removals-keep-expiry)', () => {
   it.each([
     [
       'an addition',
-      [operation('set', add('c'), { ttlMs: undefined }), operation('set', removal('c'), { ttlMs: undefined })],
+      [operation('set', add('c'), { ttlMs: NEVER }), operation('set', removal('c'), { ttlMs: undefined })],
     ],
-    ['ttl=never', [operation('set', removal('c'), { ttlMs: Number.POSITIVE_INFINITY })]],
+    ['a removal', [operation('set', removal('c'), { ttlMs: NEVER })]],
   ])('does not restore an expiry that %s has removed at an owner that never had it', async (_, requests) => {
     const { cluster, stale, other, write, read, withholdWrites } = await startCluster(3);
     await write(stale, operation('set', add('a'), { w: 'all', ttlMs: undefined }));
@@ -346,7 +367,7 @@ describe('a removal (removals-keep-expiry)', () => {
     for (const owner of [other, third]) cluster.cut(stale, owner);
     await write(stale, operation('set', add('a'), { ttlMs: 1000, w: 1 }));
     await cluster.pass(10);
-    await write(other, operation('set', add('b'), { ttlMs: undefined }));
+    await write(other, operation('set', add('b'), { ttlMs: NEVER }));
     await write(other, operation('set', removal('b'), { ttlMs: undefined }));
     for (const owner of [other, third]) cluster.mend(stale, owner);
     await cluster.pass(4000);
@@ -354,12 +375,12 @@ describe('a removal (removals-keep-expiry)', () => {
   });
 
   it('removes the expiry with ttl=never', async () => {
-    const { before, after } = await expiryAfter(Number.POSITIVE_INFINITY);
+    const { before, after } = await expiryAfter(NEVER);
     expect([typeof before, after]).toEqual(['number', undefined]);
   });
 
-  it.each([HOUR_MS, undefined])(
-    'leaves nothing of a set with the ttl %s, even if it races the last one',
+  it.each([5000, NEVER])(
+    'leaves nothing in the end of a set with the ttl %s, even if it races the last one',
     async (ttlMs) => {
       const { cluster, stale, other, write } = await startCluster(3);
       for (const member of ['a', 'b']) await write(stale, operation('set', add(member), { w: 'all' }));

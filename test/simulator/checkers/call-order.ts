@@ -1,4 +1,3 @@
-import { onlyRemoves } from '../../../src/core/crdt/operation.ts';
 import type { ClusterShape, Plan } from '../planning/plan.ts';
 import { NEVER } from '../workloads/race.ts';
 import type { Call, Read } from '../workloads/retries/calls.ts';
@@ -67,11 +66,11 @@ export class CallOrder {
 
 const isKeyed = ({ operation }: Call): boolean => operation.headers !== 'none';
 
-export const lastStoredMs = ({ copies }: Call): number => copies.at(-1)?.atMs ?? 0;
+const lastStoredMs = ({ copies }: Call): number => copies.at(-1)?.atMs ?? 0;
 
 /** Such an increment may skip the read. */
-export const isPlainIncrement = ({ operation: { type, kind, ttlMs } }: Call): boolean =>
+const isPlainIncrement = ({ operation: { type, kind, ttlMs } }: Call): boolean =>
   type === 'counter' && kind === 'change' && ttlMs === undefined;
 
 export const setsExpiry = ({ operation }: Call): boolean =>
-  operation.kind === 'change' && (operation.ttlMs !== undefined || !onlyRemoves(operation));
+  operation.kind === 'change' && operation.ttlMs !== undefined;

@@ -1,11 +1,11 @@
-import type { Step } from '../../../src/core/crdt/operation.ts';
+import { onlyRemoves, type Step } from '../../../src/core/crdt/operation.ts';
 import type { ObjectKey } from '../../../src/core/ids.ts';
 import type { Excuse } from '../excuses.ts';
 import type { Simulation } from '../simulation.ts';
 import { NEVER } from '../workloads/race.ts';
-import { type Call, type Copy, describeCall, type KeyHistory, type Read } from '../workloads/retries/calls.ts';
+import { type Call, type Copy, describeCall, type KeyHistory, type Read, ttlMsOf } from '../workloads/retries/calls.ts';
 import { digitOf, digitsOf } from '../workloads/typed-operations.ts';
-import { CallOrder, isPlainIncrement, lastStoredMs, setsExpiry } from './call-order.ts';
+import { CallOrder, setsExpiry } from './call-order.ts';
 
 /** An addition, assignment or increment. */
 interface Update {
@@ -19,9 +19,9 @@ interface Update {
  *
  * - `lost update`: An acknowledged update is there, unless a removal or delete may have seen it, or it may have
  *   expired. An assignment may also give way to one that does not precede it.
- * - `early expiry`: A value expires no sooner than some call says that no acknowledged call follows.
+ * - `early expiry`: A value expires no sooner than some call says whose expiry no acknowledged call has replaced.
  * - `exact value`: Each increment counts once at most, and nothing is shown that nobody has sent.
- * - `late expiry`: A value expires no later than some such call says.
+ * - `late expiry`: A value expires no later than some such call says, unless it may have begun after them.
  * - `removed update`: An update is gone if an acknowledged removal or delete must have seen it.
  */
 export function checkRetries(simulation: Simulation): void {
@@ -89,15 +89,32 @@ class RetryChecker {
     const { order } = this;
     this.simulation.tally.judged('early expiry');
     const setters = this.calls.filter((call) => setsExpiry(call) && order.mayShow(call, read));
-    const isOverruled = (call: Call): boolean =>
-      setters.some((later) => order.isDue(later, read) && this.precedes(call, later));
-    const latest = setters.filter((call) => !isOverruled(call));
+    const binding = setters.filter((call) => order.isDue(call, read) && !this.mayBeDeleted(call, read));
+    const latest = setters.filter((call) => !binding.some((later) => this.precedes(call, later)));
+    const mayHaveNone = binding.every((call) => this.mayHaveEnded(call, read));
+    if (read.expiresMs === NEVER && mayHaveNone) return;
     const what = `${read.name} expires at ${read.expiresMs}, after ${latest.map(describeCall).join(' and ')}`;
     if (latest.every((call) => read.expiresMs < this.earliestEndMs(call))) return this.report('early expiry', what);
     if (latest.some((call) => read.expiresMs <= this.latestEndMs(call))) return;
-    const isLate = (call: Call): boolean => isPlainIncrement(call) && lastStoredMs(call) > order.untilMs(call);
-    const isExcused = read.expiresMs === NEVER && setters.some(isLate);
-    this.report('late expiry', what, isExcused ? 'a late increment removed the expiry' : undefined);
+    const mayRemove = (call: Call): boolean =>
+      call.isBeforeUpgrade && call.operation.kind === 'change' && !onlyRemoves(call.operation);
+    const isExcused = read.expiresMs === NEVER && this.calls.some((one) => mayRemove(one) && !setsExpiry(one));
+    this.report('late expiry', what, isExcused ? 'an operation removed the expiry before the upgrade' : undefined);
+  }
+
+  private mayBeDeleted(call: Call, read: Read): boolean {
+    const { order } = this;
+    const deletes = this.calls.filter((other) => other.operation.kind === 'delete' && order.mayShow(other, read));
+    return deletes.some((other) => order.maySee(other, call));
+  }
+
+  /** Whether the value that the call has changed may have expired before the read. */
+  private mayHaveEnded(call: Call, read: Read): boolean {
+    const { order } = this;
+    const setters = this.calls.filter((other) => setsExpiry(other) && order.mayShow(other, read));
+    const isEarlier = (other: Call): boolean =>
+      setsExpiry(call) ? this.precedes(other, call) : this.latestEndMs(other) + order.skewMs < call.beganMs;
+    return setters.some((other) => !isEarlier(other) && this.mayHaveExpired(other, read));
   }
 
   private checkRemoved(read: Read, shown: readonly Update[]): void {
@@ -123,7 +140,7 @@ class RetryChecker {
     if (!order.isDue(call, read)) return false;
     const others = this.calls.filter((other) => order.mayShow(other, read));
     if (others.some((other) => other !== call && removes(other, step) && order.maySee(other, call))) return false;
-    return !others.some((other) => !this.precedes(other, call) && this.mayHaveExpired(other, read));
+    return !this.mayHaveEnded(call, read);
   }
 
   /** Whether the `ttl` of the call may have run out before the read, unless that must see a later call which came in time. */
@@ -141,12 +158,12 @@ class RetryChecker {
   }
 
   /** No clock is behind that of the world. */
-  private earliestEndMs({ beganMs, operation: { ttlMs = NEVER } }: Call): number {
-    return beganMs + ttlMs - 2;
+  private earliestEndMs({ beganMs, operation }: Call): number {
+    return beganMs + (ttlMsOf(operation) ?? NEVER) - 2;
   }
 
   private latestEndMs(call: Call): number {
-    return this.order.untilMs(call) + (call.operation.ttlMs ?? NEVER) + this.order.skewMs;
+    return this.order.untilMs(call) + (ttlMsOf(call.operation) ?? NEVER) + this.order.skewMs;
   }
 
   private whyZero(field: string): Excuse | undefined {

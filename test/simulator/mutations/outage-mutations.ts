@@ -5,6 +5,7 @@ const STALE_COORDINATOR = 'test/integration/writes/stale-coordinator.test.ts';
 const MISSING_KEYS = 'test/integration/linearizable/missing-keys.test.ts';
 const FULL_DISK = 'test/integration/coordinator/full-disk.test.ts';
 const RETAINED_DATA = 'test/integration/coordinator/retained-data.test.ts';
+const KEPT_EXPIRY = 'src/core/crdt/kept-expiry.test.ts';
 const EXPIRY_ENTRY = 'src/core/crdt/expiry-entry.slow.test.ts';
 
 /** Writes while owners are down, or have just returned. */
@@ -74,24 +75,42 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
     test: STALE_COORDINATOR,
   },
   {
-    name: 'an addition gives the expiry no entry of its own',
-    rule: 'removals-keep-expiry',
+    name: 'an operation gives the expiry no entry of its own',
+    rule: 'operations-keep-expiry',
     file: 'core/crdt/apply-operation.js',
-    find: 'if (expiry === undefined ||',
-    replace: 'if (expiry === undefined || !isRemoval ||',
-    test: EXPIRY_ENTRY,
+    find: 'return this.addExpiryEntry(this.expiry);',
+    replace: 'return;',
+    test: KEPT_EXPIRY,
   },
   {
     name: 'a removal writes the expiry that it knows with a new timestamp',
-    rule: 'removals-keep-expiry',
+    rule: 'operations-keep-expiry',
     file: 'core/crdt/apply-operation.js',
-    find: "field: '' }, expiry)",
-    replace: "field: '' }, { ...expiry, timestamp })",
+    find: 'this.addExpiryEntry(copy)',
+    replace: 'this.addExpiryEntry({ ...copy, timestamp: this.ctx.timestamp })',
     test: EXPIRY_ENTRY,
   },
   {
+    name: 'in a simulation, an operation without a ttl removes the expiry',
+    rule: 'operations-keep-expiry',
+    file: 'core/crdt/apply-operation.js',
+    find: '(canKeepExpiry || isRemoval)',
+    replace: 'isRemoval',
+    checkers: ['late expiry'],
+    among: 'retry plans',
+    seedsMax: 30,
+  },
+  {
+    name: 'an operation whose owner has missed the expiry is lost with the expired value',
+    rule: 'operations-keep-expiry',
+    file: 'core/crdt/entries.js',
+    find: 'keptAtMs ?? sinceMs',
+    replace: 'sinceMs',
+    test: KEPT_EXPIRY,
+  },
+  {
     name: 'a removal spares the members of a set that its owner takes for expired',
-    rule: 'removals-keep-expiry',
+    rule: 'operations-keep-expiry',
     file: 'core/crdt/apply-operation.js',
     find: '[this.field(field, this.expiredFields), ',
     replace: '[',
@@ -99,7 +118,7 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "a removal applies its bucket's ttl",
-    rule: 'removals-keep-expiry',
+    rule: 'operations-keep-expiry',
     file: 'replication/coordinator/write/eventual-writes.js',
     find: 'onlyRemoves(change.operation)',
     replace: 'false',

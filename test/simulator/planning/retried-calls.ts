@@ -128,7 +128,7 @@ export class CallDrawer {
     const { forMs, kind } = subject.stall;
     const ttlMs = dice.whole(200, Math.max(200, kind === 'stored' ? 0.8 * forMs : forMs));
     const { client, atMs } = this.abandon(subject, 0, PLAIN, { ttlMs });
-    this.add(subject, atMs + 1, PLAIN, { client, ...(dice.chance(0.3) && { ttlMs: LONG_TTL_MS }) });
+    this.add(subject, atMs + 1, PLAIN, { client, ttlMs: dice.chance(0.3) ? LONG_TTL_MS : 'never' });
     if (dice.chance(0.7)) this.add(subject, atMs + ttlMs + dice.whole(0, 150), PLAIN, { client });
   }
 
@@ -164,7 +164,9 @@ export class CallDrawer {
     const isRemoval = dice.chance(type === 'counter' ? mix.removals / 2 : mix.removals);
     const isDelete = isRemoval && (type === 'counter' || dice.chance(0.2));
     const steps = given.steps ?? (isDelete ? [] : isRemoval ? this.removal(subject) : this.update(subject, mix));
-    const ttlMs = dice.chance(0.25) ? LONG_TTL_MS : dice.whole(150, stall.forMs + AFTERMATH_MS);
+    const ttlMs = dice.chance(0.35)
+      ? dice.pick([LONG_TTL_MS, 'never'] as const)
+      : dice.whole(150, stall.forMs + AFTERMATH_MS);
     const first = dice.chance(0.8) ? (homes[client] ?? 0) : dice.whole(0, this.shape.nodes - 1);
     const operation: RetriedOperation = {
       ...{ id: this.drawn.length, atMs, client, type, key, kind: isDelete ? 'delete' : 'change', steps },

@@ -68,7 +68,7 @@ export const RETRY_SCENARIOS: ReadonlyMap<string, Plan> = new Map([
     retries([
       { atMs: 0, nodes: [1], steps: [increment(1)] },
       { atMs: 100, ...ARRIVES_LATE, steps: [increment(4)], ttlMs: 600 },
-      { atMs: 101, nodes: [1], steps: [increment(-16)] },
+      { atMs: 101, nodes: [1], steps: [increment(-16)], ttlMs: 'never' },
       { atMs: 1000, nodes: [1], steps: [increment(64)] },
     ]),
   ],
@@ -90,7 +90,7 @@ export const RETRY_SCENARIOS: ReadonlyMap<string, Plan> = new Map([
     retries(
       [
         { atMs: 0, nodes: [0], steps: [add('milk')], ttlMs: 1500 },
-        { atMs: 20, nodes: [2], steps: [add('tea')] },
+        { atMs: 20, nodes: [2], steps: [add('tea')], ttlMs: 'never' },
         { atMs: 21, nodes: [2], steps: [remove('tea')] },
       ],
       [lag([[0, 2]], -1)],
@@ -101,7 +101,7 @@ export const RETRY_SCENARIOS: ReadonlyMap<string, Plan> = new Map([
     retries(
       [
         { atMs: 2000, nodes: [0], steps: [add('milk')], level: 'one', ttlMs: 600 },
-        { atMs: 2100, nodes: [2], steps: [add('tea')], level: 'one' },
+        { atMs: 2100, nodes: [2], steps: [add('tea')], level: 'one', ttlMs: 'never' },
         { atMs: 2200, nodes: [2], steps: [remove('tea')], level: 'one' },
       ],
       [{ kind: 'cut', atMs: START_MS, links: linksOf(2, 3), forMs: 2400, flapMs: 0 }],

@@ -1,6 +1,6 @@
 /** A counter in a linearizable bucket is a plain value: an integer in decimal, as Redis' `INCRBY` stores it. */
 
-import { ByteReader, ByteWriter, bufferOf } from '../../../core/bytes.ts';
+import { ByteReader, ByteWriter, bufferOf, DecodeError } from '../../../core/bytes.ts';
 import { UNLIMITED } from '../../../core/cluster/bucket-properties.ts';
 import type { CurrentValue, Update, Updated } from '../../../core/key-change.ts';
 
@@ -8,8 +8,14 @@ import type { CurrentValue, Update, Updated } from '../../../core/key-change.ts'
 const INCREMENT = 1;
 /** Follows {@link INCREMENT} in the input. Released nodes send and expect it. */
 const NAME = 'counter';
-/** Ends the input of an increment that keeps the expiry. Others have no such byte, as in their stored digests. */
-const KEEPS_TTL = 1;
+/**
+ * What an increment does with the expiry of an existing counter: it sets its own, or keeps that one, either because of
+ * `keepttl` or because neither its request nor its bucket has any. An index above 0 is the last byte of the input.
+ */
+const EXPIRY_RULES = ['set', 'keepttl', 'keep'] as const;
+
+export type ExpiryRule = (typeof EXPIRY_RULES)[number];
+
 /** The content type of a counter that an increment has created. */
 export const COUNTER_TYPE = 'application/json';
 const DIGITS_MAX = String(Number.MIN_SAFE_INTEGER).length;
@@ -32,11 +38,13 @@ export class IncrementUpdate implements Update {
     private readonly by: number,
     private readonly min = Number.MIN_SAFE_INTEGER,
     private readonly max = Number.MAX_SAFE_INTEGER,
-    private readonly keepsTtl = false,
+    private readonly expiryRule: ExpiryRule = 'set',
   ) {
     const out = new ByteWriter().signed(by).signed(min).signed(max);
-    if (keepsTtl) out.u8(KEEPS_TTL);
+    if (expiryRule === 'keepttl') out.u8(EXPIRY_RULES.indexOf(expiryRule));
     this.digest = settings.checksum32(out.view()) >>> 0;
+    // The digest omits this rule, since the bucket's `ttl` may change before a retry.
+    if (expiryRule === 'keep') out.u8(EXPIRY_RULES.indexOf(expiryRule));
     this.input = new ByteWriter().u8(INCREMENT).string(NAME).raw(out.view()).copy();
   }
 
@@ -45,8 +53,9 @@ export class IncrementUpdate implements Update {
     const source = new ByteReader(input);
     if (source.u8() !== INCREMENT || source.string() !== NAME) return undefined;
     const [by, min, max] = [source.signed(), source.signed(), source.signed()];
-    const keepsTtl = source.remaining > 0 && source.u8() === KEEPS_TTL;
-    return new IncrementUpdate(settingsOf(), by, min, max, keepsTtl);
+    const expiryRule = EXPIRY_RULES[source.remaining === 0 ? 0 : source.u8()];
+    if (expiryRule === undefined) throw new DecodeError('an increment with an unknown rule for the expiry');
+    return new IncrementUpdate(settingsOf(), by, min, max, expiryRule);
   }
 
   apply(before: CurrentValue | undefined): Updated {
@@ -57,7 +66,7 @@ export class IncrementUpdate implements Update {
     const value = Buffer.from(String(sum));
     if (value.length > Math.max(this.settings.valueBytesMax, before?.value.length ?? 0)) return unchanged;
     const { contentType = COUNTER_TYPE, meta = [] } = before ?? {};
-    const lifeMs = this.keepsTtl && before !== undefined ? (before.expiresMs ?? UNLIMITED) : undefined;
+    const lifeMs = this.expiryRule !== 'set' && before !== undefined ? (before.expiresMs ?? UNLIMITED) : undefined;
     return { ...unchanged, lifeMs, sum, change: { kind: 'put', value, contentType, meta } };
   }
 

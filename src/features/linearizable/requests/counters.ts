@@ -4,9 +4,15 @@ import { sameDot } from '../../../core/causality/dot.ts';
 import { type ObjectKey, objectKey } from '../../../core/ids.ts';
 import type { Operate } from '../../../core/key-change.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
-import type { SiblingView } from '../../../replication/coordinator/api.ts';
-import type { CoordinatorDeps } from '../../../replication/coordinator/coordinator-deps.ts';
-import { COUNTER_TYPE, countIn, IncrementUpdate, type UpdateSettings } from '../paxos/increment-update.ts';
+import type { SiblingView, WriteRequest } from '../../../replication/coordinator/api.ts';
+import { type CoordinatorDeps, requireView, ttlMsOf } from '../../../replication/coordinator/coordinator-deps.ts';
+import {
+  COUNTER_TYPE,
+  countIn,
+  type ExpiryRule,
+  IncrementUpdate,
+  type UpdateSettings,
+} from '../paxos/increment-update.ts';
 import { OutOfBounds } from './precondition-failed.ts';
 
 const REFUSED = { outcome: 'not_applied', retryable: false } as const;
@@ -19,13 +25,19 @@ export const updateSettings = ({ checksum32, replicas }: CounterDeps, key: Objec
 });
 
 /** Errors: wrong-type, for a set or map. */
-export function incrementOf(deps: CounterDeps, bucket: string, key: string, change: Operate): IncrementUpdate {
-  const { operation, bounds, keepsTtl } = change;
+export function incrementOf(deps: CounterDeps, request: WriteRequest, change: Operate): IncrementUpdate {
+  const { bucket, key } = request;
+  const { operation, bounds } = change;
   const [step] = operation.steps;
   if (operation.type !== 'counter' || step?.kind !== 'increment')
     throw new StoreError('wrong-type', `${bucket} is linearizable: sets and maps need another bucket`, REFUSED);
   const settings = updateSettings(deps, objectKey(bucket, key));
-  return new IncrementUpdate(settings, step.by, bounds?.min, bounds?.max, keepsTtl);
+  return new IncrementUpdate(settings, step.by, bounds?.min, bounds?.max, expiryRuleOf(deps, request, change));
+}
+
+function expiryRuleOf(deps: CounterDeps, request: WriteRequest, { keepsTtl }: Operate): ExpiryRule {
+  if (keepsTtl === true) return 'keepttl';
+  return (request.ttlMs ?? ttlMsOf(requireView(deps), request)) === undefined ? 'keep' : 'set';
 }
 
 /**

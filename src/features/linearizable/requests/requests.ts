@@ -193,10 +193,10 @@ export async function writeLinearizable(
 }
 
 function changeOf(deps: LinearizableDeps, request: WriteRequest): LinearizableWrite['change'] {
-  const { bucket, key, change } = request;
+  const { change } = request;
   if (change.kind === 'patch') return patchOf(deps, request, change);
   if (change.kind !== 'operate') return change.kind === 'touch' ? deps.touch : change;
-  return incrementOf(deps, bucket, key, change);
+  return incrementOf(deps, request, change);
 }
 
 /** The digest detects a reused key. A generated key is never reused, and most updates get their tag later. */

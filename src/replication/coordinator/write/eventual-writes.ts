@@ -180,8 +180,7 @@ export function checkedTask(
     returnValue,
     context: opened?.context ?? (request.isNewKey && !isLww ? EMPTY_DOTS : undefined),
     change,
-    // The bucket's `ttl` does not apply to a removal (rule removals-keep-expiry).
-    ttlMs: change.kind === 'operate' && onlyRemoves(change.operation) ? request.ttlMs : ttlMsOf(view, request),
+    ttlMs: ttlMsOfWrite(view, request),
     idempotencyKey: request.idempotencyKey,
     receipts: opened?.receipts,
     sums: opened?.sums,
@@ -217,6 +216,13 @@ export function checkedTask(
     readAt,
     timeoutMs,
   };
+}
+
+/** The bucket's `ttl` does not apply to a removal (rule operations-keep-expiry). */
+function ttlMsOfWrite(view: MembershipView, request: WriteRequest): number | undefined {
+  const { change, ttlMs } = request;
+  if (change.kind !== 'operate') return ttlMsOf(view, request);
+  return ttlMs !== undefined || onlyRemoves(change.operation) ? ttlMs : ttlMsOf(view, request);
 }
 
 function attemptOf({ ageMs, idempotencyKey }: WriteRequest): AttemptKind {

@@ -93,7 +93,7 @@ function kindOfOperation(operation: Operation, write: WriteToStore): WriteKind {
 
 /**
  * Whether the increment is a first attempt, or its client has chosen latency and does not say that it retries. Without a
- * TTL, a duplicate loses nothing: its amount is subtracted. It can only remove an expiry, or restore a counter as 0.
+ * TTL, a duplicate loses nothing: its amount is subtracted. It can only restore a counter as 0.
  */
 function prefersOneRoundTrip({ attempt, w }: WriteToStore): boolean {
   return attempt === 'first' || (attempt !== 'retry' && (w === 1 || w === 'one'));

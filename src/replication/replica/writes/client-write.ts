@@ -21,7 +21,7 @@ export interface ForwardedWrite extends KeyAddress {
   readonly change: KeyChange;
   /**
    * The TTL from the time when the coordinator accepts the value, or an absolute expiry time: see `expiryTimeMs`.
-   * Undefined for none, except that a removal from a set or map then keeps the expiry, and needs `UNLIMITED` to remove it.
+   * Undefined for none, except that an operation on a CRDT then keeps the expiry, and needs `UNLIMITED` to remove it.
    */
   readonly ttlMs?: number | undefined;
   readonly idempotencyKey?: string | undefined;

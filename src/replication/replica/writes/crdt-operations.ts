@@ -45,7 +45,12 @@ export interface CrdtOperationsDeps {
   readonly receiptMs: number;
   /** The size limit of a key. */
   readonly objectBytes: number;
+  /** Whether this node's data folder has this format or a later one. */
+  readonly hasFormat: (format: number) => boolean;
 }
+
+/** The first folder format in which every operation can keep the expiry. */
+const FIRST_WITH_KEPT_EXPIRY = 10;
 
 interface KeyBefore {
   readonly container: Container;
@@ -83,6 +88,7 @@ export class CrdtOperations {
       timestamp,
       sums: seen,
       expiresMs: ttlMs === undefined ? undefined : expiryTimeMs(timestamp, nowMs, ttlMs),
+      canKeepExpiry: this.deps.hasFormat(FIRST_WITH_KEPT_EXPIRY),
       continues: (earlier) => mayContinue(causalClock, dot, earlier),
       receipt: this.newReceipt(write, timestamp, nowMs),
     });

@@ -18,7 +18,8 @@ export interface RetriedOperation {
   readonly key: number;
   readonly kind: 'get' | 'change' | 'delete';
   readonly steps: readonly Step[];
-  readonly ttlMs?: number;
+  /** Left out: the call keeps the expiry. */
+  readonly ttlMs?: number | 'never';
   /** `fresh`: the client reads first. `earlier`: it takes its latest read, if it has one. Left out: no context. */
   readonly context?: 'fresh' | 'earlier';
   readonly level: QuorumLevel;
@@ -69,6 +70,8 @@ export interface Call {
   /** The read whose context it has. */
   readonly seen: Read | undefined;
   readonly beganMs: number;
+  /** It began before all nodes had the latest folder format. */
+  readonly isBeforeUpgrade: boolean;
   acknowledgedMs: number;
   majorityAcknowledgedMs: number;
   /** Empty without an `Idempotency-Key`, by which they are recognised. */
@@ -97,6 +100,9 @@ const elementsIn = (siblings: readonly Sibling[]): readonly string[] =>
   decodeEntries(siblings).entries.flatMap(({ entry, sibling }) =>
     entry.kind === 'member' || entry.kind === 'register' ? formatDot(sibling.dot) : [],
   );
+
+export const ttlMsOf = ({ ttlMs }: RetriedOperation): number | undefined =>
+  ttlMs === 'never' ? Number.POSITIVE_INFINITY : ttlMs;
 
 export function describeCall({ operation, seen }: Call): string {
   const { id, kind, steps, ttlMs, level, sloppy, headers } = operation;

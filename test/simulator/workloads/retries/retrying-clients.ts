@@ -10,12 +10,21 @@ import { linksOf } from '../../planning/links.ts';
 import { type Simulation, textOf } from '../../simulation.ts';
 import type { Machine } from '../../world/machine.ts';
 import type { Minted, MintedChange } from '../../world/observed-store.ts';
+import { isUpgraded } from '../../world/upgrade.ts';
 import { LABEL, wallMsOf } from '../../world/world.ts';
 import { fieldsOf } from '../data-types.ts';
 import { NEVER } from '../race.ts';
 import { sendAlone } from '../sending.ts';
 import type { Workload } from '../workload.ts';
-import { type Call, copyOf, describeCall, type KeyHistory, type Read, type RetriedOperation } from './calls.ts';
+import {
+  type Call,
+  copyOf,
+  describeCall,
+  type KeyHistory,
+  type Read,
+  type RetriedOperation,
+  ttlMsOf,
+} from './calls.ts';
 
 const BUCKET = 'retried';
 const TIMEOUT_MS = 2000;
@@ -159,7 +168,7 @@ export class RetryingClients implements Workload {
     const { world } = this.simulation;
     const { id, nodes, headers, heldMs = 0, patienceMs } = operation;
     const times = { beganMs: world.nowMs, acknowledgedMs: NEVER, majorityAcknowledgedMs: NEVER };
-    const call: Call = { operation, seen, ...times, copies: [] };
+    const call: Call = { operation, seen, ...times, isBeforeUpgrade: !isUpgraded(this.simulation), copies: [] };
     this.historyOf(addressOf(operation)).calls.push(call);
     this.calls.set(String(id), call);
     let unknownMs: number | undefined;
@@ -177,7 +186,8 @@ export class RetryingClients implements Workload {
   /** Undefined: the outcome is unknown. */
   private async attempt(call: Call, machine: Machine, ageMs: number, heldMs: number) {
     const { simulation } = this;
-    const { id, type, kind, steps, ttlMs, level, sloppy, headers } = call.operation;
+    const { id, type, kind, steps, level, sloppy, headers } = call.operation;
+    const ttlMs = ttlMsOf(call.operation);
     const key = keyOf(addressOf(call.operation));
     this.lastSentMs = Math.max(this.lastSentMs, simulation.world.nowMs + heldMs);
     if (heldMs > 0) await this.pass(heldMs);
@@ -232,9 +242,9 @@ export class RetryingClients implements Workload {
     return Math.round(wallMs - wallMsOf(world, { offsetMs: 0, rate: 1 }) + world.nowMs);
   }
 
-  private describeEntry({ entry, timestamp, sinceMs, expiresMs = NEVER }: DecodedEntry): string {
+  private describeEntry({ entry, timestamp, sinceMs, keptAtMs, expiresMs = NEVER }: DecodedEntry): string {
     const [at, since, until] = [timestampMs(timestamp), sinceMs, expiresMs].map((ms) => this.worldMsOf(ms));
-    return `${JSON.stringify(Object.values(entry))} at ${at} since ${since} until ${until}`;
+    return `${JSON.stringify(Object.values(entry))} at ${at} since ${since} ${keptAtMs === undefined ? `until ${until}` : 'kept'}`;
   }
 
   private failed(error: unknown): undefined {

@@ -27,7 +27,7 @@ interface Read {
  * 2. It is shown until the earliest of those expiries, unless the session was ended.
  * 3. No touch brings back a value that was deleted or replaced.
  * 4. A set has all members that were not removed, as long as each expiry was put off in time. Removals change no
- *    expiry (rule removals-keep-expiry).
+ *    expiry (rule operations-keep-expiry).
  */
 export class SessionHistory {
   private readonly sent: Write[] = [];
