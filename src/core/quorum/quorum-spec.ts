@@ -113,6 +113,8 @@ export function requiredBy(requirements: readonly QuorumRequirement<unknown>[]):
   return sum;
 }
 
+export const isOne = (level: QuorumLevel): boolean => level === 1 || level === 'one';
+
 export const isByZone = (level: QuorumLevel): level is ZoneLevel => level === 'local_quorum' || level === 'each_quorum';
 
 /** False for `local_quorum` and `each_quorum`: they require a majority of the owners in each zone that they count. */

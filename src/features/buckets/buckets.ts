@@ -1,6 +1,7 @@
 import {
   type BucketProperties,
   consistencyOf,
+  defaultLevel,
   mergedProperties,
   type PropertyChanges,
   propertiesIn,
@@ -65,7 +66,7 @@ export class Buckets {
     const own = propertiesIn(state.buckets.get(bucket));
     const waitsFor = deletionWaitsFor(state, bucket);
     const deletion = waitsFor && ({ deleting: true, waitsFor } as const);
-    return { ...defaults, ...own, ...deletion };
+    return { ...defaults, ...own, r: defaultLevel(state, bucket, 'r'), ...deletion };
   }
 
   /** Replaces all properties. Returns the members that are not known to have the change. */

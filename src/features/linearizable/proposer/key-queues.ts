@@ -2,7 +2,7 @@ import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
 import type { Epoch, ObjectKey } from '../../../core/ids.ts';
 import { PATCH_STEP_BYTES } from '../../../core/patches/patch.ts';
-import type { QuorumLevel } from '../../../core/quorum/quorum-spec.ts';
+import { isOne, type QuorumLevel } from '../../../core/quorum/quorum-spec.ts';
 import { StoreError, tryStore } from '../../../platform/contracts/errors.ts';
 import type { Clock, Store, Timer } from '../../../platform/contracts/ports.ts';
 import type { OutcomeListener, QuorumReport } from '../../../replication/coordinator/api.ts';
@@ -109,7 +109,7 @@ export interface LinearizableKey extends Omit<KeyAddress, 'epoch'> {
   readonly level: QuorumLevel;
 }
 
-export const acceptsOneOwner = ({ level }: LinearizableKey): boolean => level === 1 || level === 'one';
+export const acceptsOneOwner = ({ level }: LinearizableKey): boolean => isOne(level);
 
 export interface LinearizableTask extends LinearizableKey, ProposedRequest {
   /**

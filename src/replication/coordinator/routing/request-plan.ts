@@ -1,3 +1,4 @@
+import { defaultLevel } from '../../../core/cluster/bucket-properties.ts';
 import type { Member } from '../../../core/cluster/cluster-state.ts';
 import type { MemberNumber, NodeId, Partition } from '../../../core/ids.ts';
 import { formatList } from '../../../core/lists.ts';
@@ -52,7 +53,7 @@ export function requireQuorum(
   total: QuorumLevel | undefined,
   owners: QuorumLevel = 0,
 ): Quorum {
-  const quorum = { total: total ?? state.buckets.get(bucket)?.[kind] ?? state.settings[kind], owners };
+  const quorum = { total: total ?? defaultLevel(state, bucket, kind), owners };
   const problem = quorumProblem(quorum, state.n);
   if (problem === undefined) return quorum;
   const field = problem.part === 'total' ? kind : `p${kind}`;
