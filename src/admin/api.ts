@@ -56,6 +56,8 @@ export interface NodeApi {
   /** The effective properties of a bucket: its own, with the cluster's as defaults. */
   bucket(bucket: string): EffectiveProperties;
   ownProperties(bucket: string): BucketProperties;
+  /** Whether the bucket is `lww`, or its change to `siblings` has yet to take effect. */
+  lastWriteWins(bucket: string): boolean;
   consistency(bucket: string): Consistency;
   /** Whether the bucket is being deleted, or may have been after that epoch. */
   mayBeDeleted(bucket: string, since: Epoch): boolean;

@@ -237,6 +237,10 @@ export class LocalApi implements NodeApi {
     return this.management.effectiveProperties(bucket);
   }
 
+  lastWriteWins(bucket: string): boolean {
+    return this.management.lastWriteWins(bucket);
+  }
+
   ownProperties(bucket: string): BucketProperties {
     return this.management.ownProperties(bucket);
   }

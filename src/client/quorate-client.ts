@@ -284,7 +284,8 @@ export class QuorateClient extends ClusterAdmin {
    * which further calls check.
    *
    * Returns what is stored in the end. Errors: `conflict` if there was a concurrent write in each attempt;
-   * `not-idempotent`; `bad-body` if `next` returns nothing for a value; `bad-parameter`, see {@link UpdateOptions.keep}.
+   * `not-idempotent`; `bad-bucket` if the last write wins there; `bad-body` if `next` returns nothing for a value;
+   * `bad-parameter`, see {@link UpdateOptions.keep}.
    * @example await client.update('scores', 'ada', (all) => Math.max(42, ...all.map((one) => one.json<number>())));
    */
   update<Next extends UpdateFunction>(

@@ -298,6 +298,10 @@ export class MemoryNodeApi implements admin.NodeApi, api.KeyApi {
     };
   }
 
+  lastWriteWins(bucket: string): boolean {
+    return this.ownProperties(bucket).conflict === 'lww';
+  }
+
   ownProperties(bucket: string): BucketProperties {
     return this.properties.get(bucket) ?? {};
   }

@@ -60,6 +60,11 @@ export async function updateKey(
     hasWritten = true;
     return written;
   };
+  const read = async (): Promise<ReadResult> => {
+    const result = await calls.read();
+    if (result.facts.lastWriteWins) throw lastWriteWins(key);
+    return result;
+  };
   let endTurn: (() => void) | undefined;
   const lineUp = async (): Promise<void> => {
     // The update before this one may be waiting for such a call.
@@ -69,7 +74,7 @@ export async function updateKey(
   try {
     // Otherwise new updates could keep beating the one whose turn it is.
     if (queues.isContended(key)) await lineUp();
-    return await runRounds(next, { ...calls, write }, lineUp);
+    return await runRounds(next, { ...calls, read, write }, lineUp);
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     // While the cluster is unavailable, the others must not fail one after another.
@@ -175,6 +180,16 @@ function contended(attempts: number): ClientError {
   const advice = 'Try again, raise the option attempts, or use client.patch or client.counter';
   const detail = `others wrote to the key during each of ${attempts} attempts. ${advice}`;
   return new ClientError({ code: 'conflict', title: 'Too many concurrent writes', detail, retryable: true });
+}
+
+/** There, a concurrent write leaves no sibling, so an update could not notice that it has lost or erased one. */
+function lastWriteWins(key: string): ClientError {
+  const detail = [
+    `the last write to ${key} wins, so concurrent updates would erase each other`,
+    "Use a bucket with conflict: 'linearizable' or 'siblings', or put to replace the value",
+    "A change from 'lww' to 'siblings' takes effect within two seconds",
+  ].join('. ');
+  return new ClientError({ code: 'bad-bucket', title: 'No update in an lww bucket', detail, retryable: false });
 }
 
 export function valuesOf(read: ReadResult): readonly (Sibling | ValueResult)[] {

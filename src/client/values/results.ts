@@ -23,6 +23,8 @@ export interface AnswerFacts {
   readonly node?: string;
   /** The bucket's `ttl`, if it has one, with a read of values that expire. */
   readonly bucketTtl?: string;
+  /** Set with a read, if the bucket keeps only the last of concurrent writes. */
+  readonly lastWriteWins?: true;
   /** Set if the option `degrade` has lowered the quorum to one replica. */
   readonly degraded?: true;
 }
@@ -135,6 +137,7 @@ export function factsOf({ headers, isDegraded }: NodeResponse): AnswerFacts {
     epoch: epoch === undefined ? undefined : Number(epoch),
     node: headers.get('quorate-node'),
     bucketTtl: headers.get('quorate-bucket-ttl'),
+    lastWriteWins: headers.has('quorate-last-write-wins') || undefined,
     degraded: isDegraded || undefined,
   });
 }

@@ -1,7 +1,9 @@
+import { NO_TIMESTAMP, timestampAt } from '../../core/causality/timestamp.ts';
 import {
   type BucketProperties,
   consistencyOf,
   defaultLevel,
+  lwwUntil,
   mergedProperties,
   type PropertyChanges,
   propertiesIn,
@@ -14,6 +16,7 @@ import { sleep } from '../../platform/contracts/ports.ts';
 import { countdown } from '../../platform/scheduling/countdown.ts';
 import { requireView } from '../../replication/coordinator/coordinator-deps.ts';
 import { requireClientView } from '../../replication/coordinator/outdated-view.ts';
+import { SKEW_MS_MAX } from '../../replication/membership/failure-detection/peer-clocks.ts';
 import type { Membership } from '../../replication/membership/membership.ts';
 import type { BucketChange } from '../../replication/membership/proposals.ts';
 import { checkNotDeleting, mayBeDeleted } from '../../replication/replica/deleted-buckets.ts';
@@ -45,6 +48,12 @@ export class Buckets {
 
   ownProperties(bucket: string): BucketProperties {
     return propertiesIn(requireView(this.deps).state.buckets.get(bucket));
+  }
+
+  /** Whether a write that is made now can be discarded as not the last. That ends shortly after a change from `lww`. */
+  lastWriteWins(bucket: string): boolean {
+    const until = lwwUntil(requireView(this.deps).state, objectKey(bucket, ''));
+    return until !== NO_TIMESTAMP && until >= timestampAt(this.membership.peerClocks.nowMs() - SKEW_MS_MAX);
   }
 
   deleting(): readonly string[] {

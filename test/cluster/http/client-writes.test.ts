@@ -2,8 +2,10 @@
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { ClientOptions, UpdateOptions } from '../../../src/client/calls/call-options.ts';
+import { undefinedOn } from '../../../src/client/client-error.ts';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
-import { DELETE } from '../../../src/client/update/update-key.ts';
+import { DELETE, valuesOf } from '../../../src/client/update/update-key.ts';
+import type { Content } from '../../../src/client/values/results.ts';
 import { closedAddress, listenAlone } from '../../support/canned-server.ts';
 import { RealCluster } from '../support/real-cluster.ts';
 
@@ -65,7 +67,9 @@ describe.each(['plain', 'latest', 'strict'])('in the bucket %s', (bucket) => {
     const logOut = () => client.delete(bucket, 'touched');
     expect(await touch(await withDyingNode({ retryWrites: true }, logOut))).toBeUndefined();
   });
+});
 
+describe.each(['plain', 'strict'])('in the bucket %s', (bucket) => {
   it('an update keeps the expiry and metadata that its options do not set', async () => {
     const update = (options: object) => client.update(bucket, 'kept', () => 'v', { keep: true, ...options });
     expect(await update({})).toHaveProperty('expires');
@@ -179,5 +183,36 @@ describe('a failed write has an outcome', () => {
     };
     const update = client.update(bucket, 'raced', next, { signal: aborting.signal });
     await expect(update).rejects.toMatchObject({ name: 'AbortError', outcome });
+  });
+});
+
+describe('an update where the last write wins', () => {
+  const add = (name: string) => (all: readonly Content[]) => ({
+    json: [...new Set([...all.flatMap((one) => one.json<string[]>()), name])].sort(),
+  });
+  const namesIn = async (bucket: string, key: string) =>
+    valuesOf(await client.get(bucket, key)).map((one) => one.json());
+
+  it.each([false, true])('is refused before it writes (batch: %s)', async (batch) => {
+    const own = new QuorateClient([cluster.url('n1')], { batch });
+    await client.put('latest', 'present', { json: [] });
+    const updates = ['present', 'absent'].map((key) => own.update('latest', key, add('a')).catch((error) => error));
+    const refusal = { code: 'bad-bucket', outcome: 'not_applied', message: expect.stringContaining('linearizable') };
+    expect(await Promise.all(updates)).toMatchObject([refusal, refusal]);
+    expect(await namesIn('latest', 'present')).toEqual([[]]);
+    expect(await namesIn('latest', 'absent')).toEqual([]);
+  });
+
+  it('is refused until a change to siblings has taken effect', async () => {
+    await client.bucket('switched').configure({ conflict: 'lww' });
+    await client.bucket('switched').configure({ conflict: 'siblings' });
+    const names = [...'abcde'];
+    const updates = names.map((name) => {
+      const own = new QuorateClient([cluster.url('n1')]);
+      const update = () => undefinedOn('bad-bucket', own.update('switched', 'k', add(name)));
+      return expect.poll(update, { timeout: 20_000 }).toBeDefined();
+    });
+    await Promise.all(updates);
+    expect(await namesIn('switched', 'k')).toEqual([names]);
   });
 });

@@ -5,7 +5,7 @@ import { StoreError } from '../../../platform/contracts/errors.ts';
 import { batchDemand, FEW_KEYS_MAX, smallBatchDemand } from '../../serving/admission/demand.ts';
 import { longestWaitMs } from '../../serving/admission/work-kinds.ts';
 import { OPERATION_BYTES } from '../../serving/operation-window.ts';
-import { bucketTtlHeaders } from '../data/kv-response.ts';
+import { bucketTtlHeaders, lastWriteWinsHeaders } from '../data/kv-response.ts';
 import { type Environment, nodeHandler } from '../environment.ts';
 import type { HttpContext } from '../http-context.ts';
 import { BATCH_ITEMS_MAX, batchBytesMax, batchValuesMax } from '../http-limits.ts';
@@ -124,6 +124,7 @@ async function serveBatch(runner: BatchRunner, format: Format): Promise<void> {
   const outcomes = rejection === undefined ? done : done.map((outcome) => redacted(outcome, rejection));
   const { type, write } = prefersExactJson(ctx.headers.accept, outcomes, siblingsOf) ? JSON_FORMAT : format;
   const headers = [...http.newHeaders(), ...ofBucket, 'Content-Type', type];
+  if (outcomes.some(({ kind }) => kind === 'read')) headers.push(...lastWriteWinsHeaders(http, bucket));
   const epoch = epochOf(outcomes);
   if (epoch > 0) headers.push('Quorate-Epoch', String(epoch));
   sendBytes(ctx, 200, headers, write(outcomes));

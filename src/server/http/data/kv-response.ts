@@ -36,6 +36,7 @@ export function respondToRead(http: HttpContext, ctx: RequestContext, bucket: st
   const { siblings, quorum } = result;
   const { accept, ifNoneMatch } = ctx.headers;
   addQuorumHeaders(headers, result.context, `r=${reportedQuorum(quorum)}; hedged=${quorum.hedged}`, quorum);
+  headers.push(...lastWriteWinsHeaders(http, bucket));
   if (siblings.length === 0) return sendNotFound(ctx, headers, result);
   if (result.explanation !== undefined) return sendJson(ctx, headers, result.explanation);
   const form = siblings.length > 1 ? preferredForm(accept) : 'value';
@@ -86,6 +87,11 @@ export function fencingHeaders(http: HttpContext, value: SiblingView): FlatHeade
 export function bucketTtlHeaders(http: HttpContext, bucket: string): FlatHeaders {
   const { ttl } = http.api.bucket(bucket);
   return ttl === undefined ? [] : ['Quorate-Bucket-Ttl', ttl];
+}
+
+/** Tells a client that a write with the context of its read can erase a concurrent one. */
+export function lastWriteWinsHeaders(http: HttpContext, bucket: string): FlatHeaders {
+  return http.api.lastWriteWins(bucket) ? ['Quorate-Last-Write-Wins', 'true'] : [];
 }
 
 function preferredForm(accept: string | undefined): Representation | undefined {

@@ -37,6 +37,7 @@ import {
   FEED_QUERY,
   FENCING_HEADERS,
   KEY_HEADERS,
+  LAST_WRITE_WINS_HEADERS,
   LIST_QUERY,
   PUT_QUERY,
   QUORUM_HEADERS,
@@ -71,7 +72,7 @@ const SIBLING_RESPONSES = {
 };
 const notFound: OperationResponse = {
   description: 'The key does not exist.',
-  headers: QUORUM_HEADERS,
+  headers: { ...QUORUM_HEADERS, ...LAST_WRITE_WINS_HEADERS },
   content: { [PROBLEM_TYPE]: PROBLEM },
 };
 const MISSES = { 304: { description: 'The value has not changed.', headers: VALUE_HEADERS }, 404: notFound };
@@ -266,7 +267,7 @@ const BATCHES: Operation = {
   responses: {
     200: {
       description: 'A result for each item, in the order and the format of the request.',
-      headers: { ...EPOCH_HEADERS, ...BUCKET_TTL_HEADERS },
+      headers: { ...EPOCH_HEADERS, ...BUCKET_TTL_HEADERS, ...LAST_WRITE_WINS_HEADERS },
       content: { [JSON_TYPE]: BATCH_RESULT, [LINES_TYPE]: ITEM_RESULT, [MESSAGE_PACK_TYPE]: BYTES },
     },
   },

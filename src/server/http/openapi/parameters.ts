@@ -150,6 +150,12 @@ export const BUCKET_TTL_HEADERS = {
   'Quorate-Bucket-Ttl': text("The bucket's `ttl`, if it has one, with a read of values that expire."),
 };
 
+export const LAST_WRITE_WINS_HEADERS = {
+  'Quorate-Last-Write-Wins': z
+    .literal('true')
+    .describe('With a read: of concurrent writes, the bucket keeps only one.'),
+};
+
 export const VALUE_HEADERS = {
   ...QUORUM_HEADERS,
   ...FENCING_HEADERS,
@@ -157,4 +163,5 @@ export const VALUE_HEADERS = {
   Expires: text('When the value expires, if it does.'),
   'Quorate-Expires': text('The same to the millisecond, in ISO 8601.'),
   ...BUCKET_TTL_HEADERS,
+  ...LAST_WRITE_WINS_HEADERS,
 };
