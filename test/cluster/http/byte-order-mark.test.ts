@@ -1,4 +1,5 @@
 /** Windows tools begin the JSON that they write with a byte order mark. */
+import { createRequire } from 'node:module';
 import { beforeAll, expect, it } from 'vitest';
 import { CONTENT_TYPES } from '../../../src/features/collections/types/json-form.ts';
 import { sharedCluster } from '../support/shared-cluster.ts';
@@ -64,4 +65,25 @@ it('a stored value keeps it', async () => {
   await send('PUT', 'kv/marked/put', '{}');
   await send('POST', 'batch/marked', JSON.stringify({ items: [{ op: 'put', key: 'item', value: `${BOM}{}` }] }));
   for (const key of ['put', 'item']) expect(await read(`kv/marked/${key}`)).toBe(`${BOM}{}`);
+});
+
+it('texts that begin with one reach a client exactly, even if msgpackr lacks its native helper', async () => {
+  const commonJs: typeof import('../../../src/quorate.ts') = createRequire(import.meta.url)(
+    '../../../dist/cjs/quorate.js',
+  );
+  const client = new commonJs.QuorateClient([new URL(url).origin]);
+  // Shorter texts take another path through msgpackr.
+  const text = `${BOM}${'x'.repeat(70)}`;
+  const written = {
+    key: () => client.put('marked-key', text, 'v'),
+    meta: () => client.put('marked-meta', 'k', 'v', { meta: { title: text } }),
+    member: () => client.set('marked-member', 'k').add(text),
+  };
+  for (const [part, write] of Object.entries(written)) {
+    await write();
+    const listed = [];
+    for await (const entry of client.entries(`marked-${part}`)) listed.push(entry);
+    expect.soft(JSON.stringify(listed), part).toContain(`"${text}"`);
+  }
+  expect(await client.batch('marked-meta', [{ op: 'get', key: 'k' }])).toMatchObject([{ meta: { title: text } }]);
 });

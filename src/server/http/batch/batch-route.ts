@@ -19,7 +19,13 @@ import { badHeader, rejectContentEncoding } from '../request/request-headers.ts'
 import { BATCH_PREFIX, decodeBucket } from '../request/request-target.ts';
 import { backlogCheck, defaultTimeoutMs, takeTurn } from '../request/request-turn.ts';
 import { rejectConditionalWrite } from '../request/write-condition.ts';
-import { JSON_TYPE, LINES_TYPE, MESSAGE_PACK_TYPE, prefersExactJson } from '../response/representations.ts';
+import {
+  JSON_TYPE,
+  LINES_TYPE,
+  MESSAGE_PACK_TYPE,
+  prefersExactJson,
+  siblingNeedsJson,
+} from '../response/representations.ts';
 import { sendBytes } from '../response/response.ts';
 import { type BatchItem, isMapUpdate, readItems, withExactOperation } from './batch-items.ts';
 import {
@@ -122,7 +128,7 @@ async function serveBatch(runner: BatchRunner, format: Format): Promise<void> {
   if (items.length > SMALL_BATCH_ITEMS) await http.tickBudget.nextStep();
   const rejection = http.guard?.rejection(ctx);
   const outcomes = rejection === undefined ? done : done.map((outcome) => redacted(outcome, rejection));
-  const { type, write } = prefersExactJson(ctx.headers.accept, outcomes, siblingsOf) ? JSON_FORMAT : format;
+  const { type, write } = prefersExactJson(ctx.headers.accept, outcomes, needsJson) ? JSON_FORMAT : format;
   const headers = [...http.newHeaders(), ...ofBucket, 'Content-Type', type];
   if (outcomes.some(({ kind }) => kind === 'read')) headers.push(...lastWriteWinsHeaders(http, bucket));
   const epoch = epochOf(outcomes);
@@ -160,7 +166,8 @@ async function waitForDisk(http: HttpContext, ctx: RequestContext, bytes: number
   throw new StoreError('overloaded', 'batches outpace the disk', details);
 }
 
-const siblingsOf = (outcome: ItemOutcome) => (outcome.kind === 'failed' ? undefined : outcome.result.siblings);
+const needsJson = (outcome: ItemOutcome): boolean =>
+  outcome.kind !== 'failed' && outcome.result.siblings?.some(siblingNeedsJson) === true;
 
 /** The latest epoch in which an item was served; 0 if none was. */
 function epochOf(outcomes: readonly ItemOutcome[]): number {

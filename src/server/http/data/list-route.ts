@@ -20,6 +20,8 @@ import {
   MESSAGE_PACK_TYPE,
   preferredType,
   prefersExactJson,
+  siblingNeedsJson,
+  textNeedsJson,
 } from '../response/representations.ts';
 import { sendBytes, sendEmpty, sendHead } from '../response/response.ts';
 import { ResponseChunk, type ResponseStream, sendStream } from '../response/response-stream.ts';
@@ -46,7 +48,7 @@ export async function serveList(http: HttpContext, ctx: RequestContext): Promise
   const request = { ...query, bucket, timeoutMs: leftMs(), limit: limit ?? LIST_LIMIT_MAX };
   await takeTurn(http, ctx, listingDemand(request, http.api.keys), timeoutMs);
   const page = await http.api.keys.list({ ...request, timeoutMs: leftMs() });
-  const isJson = preferred === MESSAGE_PACK_TYPE && prefersExactJson(ctx.headers.accept, page.entries, siblingsOf);
+  const isJson = preferred === MESSAGE_PACK_TYPE && prefersExactJson(ctx.headers.accept, page.entries, needsJson);
   const type = isJson ? JSON_TYPE : preferred;
   const properties = JSON.stringify(http.api.ownProperties(bucket));
   const headers = [...http.newHeaders(), 'Content-Type', type, 'Vary', 'Accept', 'Quorate-Properties', properties];
@@ -65,7 +67,8 @@ export async function serveList(http: HttpContext, ctx: RequestContext): Promise
   sendBytes(ctx, 200, headers, body);
 }
 
-const siblingsOf = ({ found }: ListedEntry) => found?.siblings;
+const needsJson = ({ key, found }: ListedEntry): boolean =>
+  textNeedsJson(key) || found?.siblings.some(siblingNeedsJson) === true;
 
 /** Large values cost several times as much in JSON as in MessagePack, which only copies them. */
 async function encodePage(http: HttpContext, page: ListKeysResult, type: string, hasValues: boolean): Promise<Buffer> {

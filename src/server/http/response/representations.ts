@@ -3,6 +3,7 @@ import { bufferOf } from '../../../core/bytes.ts';
 import { formatDot } from '../../../core/causality/dot.ts';
 import { stringifyExact } from '../../../core/text/exact-json.ts';
 import { httpDate } from '../../../platform/encoding/date-text.ts';
+import { headerBytes } from '../../../platform/encoding/header-text.ts';
 import type { SiblingView } from '../../../replication/coordinator/api.ts';
 import { DEFAULT_CONTENT_TYPE, siblingJson } from '../../../replication/coordinator/sibling-json.ts';
 
@@ -130,18 +131,26 @@ export function preferredType(accept: string | undefined, offers: readonly strin
 export function prefersExactJson<Item>(
   accept: string | undefined,
   items: readonly Item[],
-  siblingsOf: (item: Item) => readonly SiblingView[] | undefined,
+  needsJson: (item: Item) => boolean,
 ): boolean {
   return (
-    items.some((item) => siblingsOf(item)?.some(needsJson)) &&
+    items.some(needsJson) &&
     preferredType(accept, [JSON_TYPE, MESSAGE_PACK_TYPE]) === MESSAGE_PACK_TYPE &&
     preferredType(accept, [JSON_TYPE]) !== undefined
   );
 }
 
+const BOM = '\ufeff';
+const BOM_IN_HEADER = headerBytes(BOM);
+
+/** Without its native helper, msgpackr drops a byte order mark from the beginning of a long text. */
+export const textNeedsJson = (text: string): boolean => text.startsWith(BOM);
+
 /** The operation of a map is any JSON. MessagePack has no lone surrogates, and msgpackr renames a field `__proto__`. */
-const needsJson = ({ merged, meta }: SiblingView): boolean =>
-  merged?.type === 'map' || meta.some(([name]) => name === '__proto__');
+export const siblingNeedsJson = ({ merged, contentType, meta }: SiblingView): boolean =>
+  (merged !== undefined && (merged.type === 'map' || merged.operation.includes(BOM))) ||
+  contentType.startsWith(BOM_IN_HEADER) ||
+  meta.some(([name, text]) => name === '__proto__' || text.startsWith(BOM_IN_HEADER));
 
 function qualityOf(offer: string, ranges: readonly MediaRange[]): number {
   for (const wanted of [offer, offer.replace(/\/.*/, '/*'), '*/*']) {
