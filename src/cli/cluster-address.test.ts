@@ -1,8 +1,8 @@
-import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { rootCertificates } from 'node:tls';
-import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { CannedServer } from '../../test/support/canned-server.ts';
 import { quorate } from '../../test/support/command-line.ts';
 import { loadConfig } from '../platform/config/load-config.ts';
@@ -105,25 +105,41 @@ describe('a cluster whose operator sees to HTTPS', () => {
   });
 });
 
-describe('without a secret, commands ask', () => {
-  const elsewhere = 'nodes: [{ id: n1, host: 127.0.0.1, http: 7201, rpc: 7301, data: d }]';
-  const defaults = ['127.0.0.1:8081'];
+describe('without a secret, commands', () => {
+  const entry = (http: number | string, host = '127.0.0.1') => `{ id: n1, host: ${host}, http: ${http}, rpc: 7301 }`;
+  const withNode = (node: string) => `cluster: c\ninsecure: true\nnodes:\n  - ${node}\n`;
+  const [usual, other] = ['127.0.0.1:8081', 'http://127.0.0.1:7201'];
+
+  function enterFolderWith(content: string | Buffer | undefined): void {
+    const [before, here] = [process.cwd(), mkdtempSync(join(folder, 'here-'))];
+    if (content !== undefined) writeFileSync(join(here, 'cluster.yaml'), content);
+    process.chdir(here);
+    onTestFinished(() => process.chdir(before));
+  }
 
   it.each([
-    ['no file', undefined, defaults],
-    ['the file of another program', 'nodes: 3', defaults],
-    ['the usual port', `cluster: c\n${elsewhere.replace('7201', '8081')}`, defaults],
-    ['other ports', `cluster: c\n${elsewhere}`, ['http://127.0.0.1:7201']],
-  ])('with %s here, %#', async (_what, text, urls) => {
-    const [before, here] = [process.cwd(), mkdtempSync(join(folder, 'here-'))];
-    if (text !== undefined) writeFileSync(join(here, 'cluster.yaml'), text);
-    process.chdir(here);
-    try {
-      expect(await clusterAddress({})).toEqual({ urls, node: urls[0], options: '' });
-      expect((await clusterAddress({ url: '127.0.0.1:9' })).urls[0]).toMatch(/^(http:..)?127.0.0.1:9$/);
-    } finally {
-      process.chdir(before);
-    }
+    ['no file', undefined, usual],
+    ['the usual address', withNode(entry(8081)), usual],
+    ['another port', withNode(entry(7201)), other],
+    ['another host', withNode(entry(8081, '127.0.0.2')), 'http://127.0.0.2:8081'],
+    ['an old line as a comment', `${withNode(entry(7201))}# - ${entry(8081)}`, other],
+    ['a quoted port', withNode(entry('"7201"')), other],
+    ['JSON', JSON.stringify({ cluster: 'c', nodes: [{ id: 'n1', host: '127.0.0.1', http: 7201, rpc: 7301 }] }), other],
+    ['UTF-16', Buffer.from(`\ufeff${withNode(entry(7201))}`, 'utf16le'), other],
+  ])('find the cluster with %s', async (_what, content, url) => {
+    enterFolderWith(content);
+    expect(await clusterAddress({})).toEqual({ urls: [url], node: url, options: '' });
+    expect((await clusterAddress({ url: '127.0.0.1:9' })).urls[0]).toMatch(/^(http:..)?127.0.0.1:9$/);
+  });
+
+  it.each([
+    ['is invalid', () => writeFileSync('cluster.yaml', 'nodes: 3'), /^cluster.yaml has .*\n.*nodes: expected/s],
+    ['is a folder', () => mkdirSync('cluster.yaml'), /^cannot read cluster.yaml/],
+    ['is a broken link', () => symlinkSync('missing.yaml', 'cluster.yaml'), /^cannot read cluster.yaml/],
+  ])('fail if the file %s', async (_what, create, message) => {
+    enterFolderWith(undefined);
+    create();
+    await expect(clusterAddress({})).rejects.toMatchObject({ exitCode: 2, message: expect.stringMatching(message) });
   });
 });
 

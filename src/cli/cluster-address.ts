@@ -10,7 +10,7 @@ import { changesAccess, ID_VARIABLE, namesNodes } from '../platform/config/envir
 import { FatalError } from '../platform/contracts/errors.ts';
 import { certificateAuthority } from '../platform/system/certificate-authority.ts';
 import { type ClusterSecret, readClusterSecret, SECRET_VARIABLE } from '../platform/system/cluster-secret.ts';
-import { DEFAULT_FILE } from './default-file.ts';
+import { hasDefaultFile } from './default-file.ts';
 import { EXIT } from './exit-codes.ts';
 
 export interface ClusterAddress extends Pick<ClientOptions, 'token' | 'ca'> {
@@ -33,14 +33,13 @@ export interface AddressOptions {
 }
 
 const TIMEOUT_MS = 5000;
-const DEFAULT_PORT = 8081;
-const DEFAULT_URL = `127.0.0.1:${DEFAULT_PORT}`;
+const DEFAULT_URL = '127.0.0.1:8081';
 
 /**
- * Without `--config`, and without a file here that has a secret or other ports, this is the default address. Otherwise
- * the nodes are taken from the cluster's file, and those that have joined later from the cluster itself. Errors:
- * {@link FatalError} (2) for an invalid file, and for an unknown node; {@link ClientError} if no node of the file
- * answers.
+ * Without `--config`, and without a file here that has a secret or other addresses, this is the default address.
+ * Otherwise the nodes are taken from the cluster's file, and those that have joined later from the cluster itself.
+ * Errors: {@link FatalError} (2) for a file that is unreadable or invalid, and for an unknown node; {@link ClientError}
+ * if no node of the file answers.
  */
 export async function clusterAddress({ url: given, config: file, node: id }: AddressOptions): Promise<ClusterAddress> {
   if (given !== undefined && id !== undefined) throw new FatalError('--url and --node both name a node', EXIT.usage);
@@ -112,17 +111,18 @@ function trustedHere(config: Pick<ClusterConfig, 'tls'> | undefined, secret: Clu
 }
 
 /**
- * The specified file, or the nodes in the environment, or the default file. The latter is skipped if its cluster is at
- * the default address anyway, because parsing it takes longer than many commands.
+ * The specified file, or the nodes in the environment, or the default file. Undefined if there is none, or if the
+ * default address leads to its cluster, and needs no secret.
  */
 export async function clusterFile(file: string | undefined): Promise<ClusterConfig | undefined> {
   const isNamed = file !== undefined || namesNodes(process.env);
-  if (!isNamed && !changesAccess(process.env) && isDefault(DEFAULT_FILE)) return undefined;
+  // Loading the parser takes longer than many commands.
+  if (!isNamed && !changesAccess(process.env) && !hasDefaultFile()) return undefined;
   const { localConfig } = await import('./cluster-file.ts');
+  const { machineUrl } = await import('../platform/config/cluster-config.ts');
   const { config } = localConfig(file);
-  const isNeeded =
-    config.secret !== undefined || config.nodes.every(({ http, group }) => (group?.http ?? http) !== DEFAULT_PORT);
-  return isNamed || isNeeded ? config : undefined;
+  const isAtDefault = config.nodes.some((node) => machineUrl(config, node) === `http://${DEFAULT_URL}`);
+  return isNamed || config.secret !== undefined || !isAtDefault ? config : undefined;
 }
 
 export function secretOf(config: ClusterConfig | undefined): ClusterSecret | undefined {
@@ -139,21 +139,6 @@ async function nodesOf(config: ClusterConfig | undefined): Promise<Pick<ClusterA
   const urlsOf = (nodes: typeof here): readonly string[] => nodes.map((node) => machineUrl(config, node));
   const [first, ...more] = new Set(urlsOf(here));
   return { urls: [...new Set(urlsOf([...here, ...config.nodes]))], node: more.length === 0 ? first : undefined };
-}
-
-/** Whether the file, if there is one, seems to have no secret and to use the default address. */
-function isDefault(file: string): boolean {
-  const text = textOf(file) ?? '';
-  const ports = Array.from(text.matchAll(/\bhttp: *(\d+)/g), ([, port]) => Number(port));
-  return !/^[^#\n]*\bsecret\b/m.test(text) && (ports.length === 0 || ports.includes(DEFAULT_PORT));
-}
-
-function textOf(file: string): string | undefined {
-  try {
-    return readFileSync(file, 'utf8');
-  } catch {
-    return undefined;
-  }
 }
 
 /** The operator's file, if it ends with a self-signed root certificate, which Node does not trust by default. */

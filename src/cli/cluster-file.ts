@@ -1,10 +1,9 @@
-import { lstatSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { ClusterConfig } from '../platform/config/cluster-config.ts';
 import { ID_VARIABLE, namesNodes } from '../platform/config/environment.ts';
 import { loadConfig } from '../platform/config/load-config.ts';
 import { assetUrl } from '../platform/system/asset-url.ts';
-import { DEFAULT_FILE } from './default-file.ts';
+import { DEFAULT_FILE, hasDefaultFile } from './default-file.ts';
 
 /** The packaged configuration: three nodes on loopback. */
 export const PACKAGED = fileURLToPath(assetUrl('../../cluster.yaml'));
@@ -19,8 +18,7 @@ export function localConfig(
   warn?: (warning: string) => void,
 ): { readonly config: ClusterConfig; readonly isPackaged: boolean } {
   const environment = { ...process.env, [ID_VARIABLE]: id };
-  // A broken symbolic link counts as a file, and is reported: its owner does not want another cluster instead.
-  const isFile = file !== undefined || lstatSync(DEFAULT_FILE, { throwIfNoEntry: false }) !== undefined;
+  const isFile = file !== undefined || hasDefaultFile();
   const isPackaged = !isFile && !namesNodes(environment);
   const [used, folder] = isPackaged ? [PACKAGED, process.cwd()] : [isFile ? (file ?? DEFAULT_FILE) : undefined];
   return { config: loadConfig(used, folder, environment, warn), isPackaged };

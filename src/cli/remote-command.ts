@@ -18,7 +18,7 @@ export function remote(program: Command, name: string, description: string, { un
     .description(description)
     .option(
       '--url <url>',
-      'any node; default: 127.0.0.1:8081, or the nodes of a cluster.yaml with a secret or other ports',
+      'any node; default: 127.0.0.1:8081, or the nodes of a cluster.yaml with a secret or other addresses',
     )
     .option('--node <id>', 'instead of --url: the id of a node in the cluster file or the cluster')
     .option('--config <file>', 'the cluster file, with nodes and secret; default: cluster.yaml here')
