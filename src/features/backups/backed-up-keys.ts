@@ -58,7 +58,7 @@ interface Position {
 }
 
 /**
- * The keys of a cluster's backups, as clients would have read them when the last backup ended. Copies are merged as by
+ * The keys of a cluster's backups, as clients would have read them at the time of the backups. Copies are merged as by
  * a restore, and with the hints, which a restored cluster would deliver.
  *
  * Only the pages of the files that hold the wanted range are read. In memory are a few of these pages for each replica,
@@ -76,7 +76,7 @@ export class BackedUpKeys {
   constructor(backups: readonly (FoundBackup & { readonly source: BackupReader })[]) {
     const { state } = latestOf(backups).metadata;
     this.state = state;
-    this.takenMs = Math.max(...backups.map(({ metadata }) => metadata.takenMs));
+    this.takenMs = takenMsOf(backups);
     this.backups = backups.map((one) => ({ ...one, contribution: new Contribution(state, one.metadata.copiedIn) }));
     this.replicas = state.ownership.map(() => []);
     for (const { source, contribution } of this.backups) {
@@ -155,6 +155,15 @@ export class BackedUpKeys {
     };
     return { read, hold: () => () => {}, runPaced: async (computations) => computations.map((compute) => compute()) };
   }
+}
+
+/**
+ * The lower median, by which the cluster chooses among its clocks too. The latest time could be that of one fast clock:
+ * a node that has not heard from its peers yet knows only its own.
+ */
+function takenMsOf(backups: readonly FoundBackup[]): number {
+  const times = backups.map(({ metadata }) => metadata.takenMs).sort((a, b) => a - b);
+  return times[(times.length - 1) >> 1] ?? 0;
 }
 
 const withCopiesOf = (key: ObjectKey, replicas: readonly Replica[]): readonly Replica[] =>

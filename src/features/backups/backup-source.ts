@@ -32,6 +32,8 @@ export interface BackupDeps
   readonly hlc: HybridClock;
   readonly checksum32: Checksum32;
   readonly appliedIndex: () => number;
+  /** The time by which the cluster expires values, even if this node's clock disagrees. */
+  readonly nowMs: () => number;
 }
 
 export interface BackupStream {
@@ -256,14 +258,14 @@ export class BackupSource {
     copiedIn: CopyEpochs,
     behindAtStart: ReadonlySet<Partition>,
   ): readonly MetaChange[] {
-    const { store, clock, hlc, catchUp, appliedIndex } = this.deps;
+    const { store, nowMs, hlc, catchUp, appliedIndex } = this.deps;
     const identity = storedIdentity(store);
     if (identity === undefined) throw new StoreError('not-ready', 'this data folder is new');
     const { state } = this.requireView();
     const owned = this.requireView().partitionsOf(identity.node);
     const catchingUp = owned.filter((partitionId) => behindAtStart.has(partitionId) || catchUp.isPending(partitionId));
     const gaps = [...this.gaps(catchingUp.length, owned.length), ...incomplete.gaps];
-    const metadata = { takenMs: clock.wallMs(), appliedIndex: appliedIndex(), state, copiedIn, gaps, catchingUp };
+    const metadata = { takenMs: nowMs(), appliedIndex: appliedIndex(), state, copiedIn, gaps, catchingUp };
     return [
       identityRecord(identity),
       foundersRecord(state.members),

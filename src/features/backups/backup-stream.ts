@@ -92,7 +92,7 @@ export function endOf([record]: readonly LogRecord[]): readonly MetaChange[] | u
 export const brokenOff = (reason: string): FatalError => new FatalError(`the node aborted the backup: ${reason}`);
 
 export interface BackupMetadata {
-  /** When the backup was complete, by the node's clock. */
+  /** When the backup was complete, by the clocks of most nodes. Before release 0.15.0: by the node's own. */
   readonly takenMs: number;
   /** The last metadata log entry in `state`. Of several backups, the highest has the latest state. */
   readonly appliedIndex: number;

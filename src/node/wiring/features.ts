@@ -18,7 +18,7 @@ export type Features = ReturnType<typeof createFeatures>;
 
 /** Builds the features on the core, which imports none of them, and knows only their stored formats. */
 export function createFeatures(
-  { config, ports, membership, common }: NodeBase,
+  { config, ports, membership, common, nowMs }: NodeBase,
   { replicas, versions, hints, hlc }: ReplicaLayer,
   { deps, eventual, ownerQueries }: CoordinatorLayer,
 ) {
@@ -56,6 +56,7 @@ export function createFeatures(
     ...common,
     hints,
     hlc,
+    nowMs,
     checksum32: ports.checksum32,
     appliedIndex: () => membership.raftMetrics?.applied ?? 0,
   });
