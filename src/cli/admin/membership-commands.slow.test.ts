@@ -147,11 +147,41 @@ describe('a change', () => {
     expect(stderr).toBe('quorate: nothing was changed\nquorate: Conflict: n1 can be reached (conflict)\n');
   });
 
-  it('stays staged when nobody knows whether it was applied', async () => {
-    const responses = { 'POST /apply': problem(503, 'no-leader', 'No metadata leader', '') };
-    const { code, stderr, changes } = await against([...replace, '--yes'], responses);
+  const NO_LEADER = problem(503, 'no-leader', 'No metadata leader', '');
+
+  it.each([
+    ['the node cannot commit it in time', NO_LEADER],
+    ['a proxy gives up', { status: 504, body: 'Gateway Timeout' }],
+  ])('is said to be neither applied nor staged if %s', async (_, response) => {
+    const { code, stderr, changes } = await against([...replace, '--yes'], { 'POST /apply': response });
     expect([code, changes]).toEqual([1, [expect.stringContaining('POST'), expect.stringContaining('/apply')]]);
-    expect(stderr).toMatch(/still staged: .*plan --discard --url .*\nquorate: No metadata leader .*\n$/);
+    expect(stderr).toMatch(
+      /^quorate: cannot tell whether the change was applied: .* plan --url .*\n.*outcome unknown\n$/,
+    );
+  });
+
+  it.each<[string, Responses]>([
+    ['it may have been discarded', { 'DELETE /plan': NO_LEADER }],
+    ['somebody else has applied it', { 'GET /plan': [PLAN, { ...PLAN, epoch: 8, changes: [] }] }],
+  ])('that was rejected is not said to be staged if %s', async (_, responses) => {
+    const rejected = { 'POST /apply': problem(409, 'conflict', 'Conflict', 'plan again') };
+    const { code, stderr } = await against([...replace, '--yes'], { ...rejected, ...responses });
+    expect(code).toBe(1);
+    expect(stderr).toMatch(/^quorate: this command has not applied the change, which may still be staged: /);
+  });
+
+  it.each([
+    [['join', 'n4'], 'POST /plan'],
+    [['apply'], 'POST /apply'],
+    [['plan', '--discard'], 'DELETE /plan'],
+    [['close'], 'POST /close'],
+    [['token', 'add', 'web', '--admin'], 'POST /v1/tokens'],
+    [['token', 'remove', 'web'], 'DELETE /v1/tokens/web'],
+    [['bucket', 'b', '--ttl', '1h'], 'PATCH /v1/buckets/b'],
+    [['bucket', 'b', '--delete', '--yes'], 'DELETE /v1/buckets/b'],
+  ])('by %j has an unknown outcome if the node cannot commit it in time', async (args, request) => {
+    const { code, stderr } = await against(args, { [request]: NO_LEADER });
+    expect([code, stderr]).toEqual([1, 'quorate: No metadata leader (no-leader), outcome unknown\n']);
   });
 
   it('that something prevents is staged, but nobody is told to apply it', async () => {

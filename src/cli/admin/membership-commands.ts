@@ -5,7 +5,7 @@ import { type Command, Option } from 'commander';
 import type { PlanView } from '../../admin/api.ts';
 import type { ClusterChange } from '../../client/admin/cluster-admin.ts';
 import { changesNamed } from '../../client/admin/named-changes.ts';
-import { hasCode } from '../../client/client-error.ts';
+import { ClientError, hasCode } from '../../client/client-error.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 import { EXIT, type ExitWith } from '../exit-codes.ts';
 import { count, countOrNone } from '../option-values.ts';
@@ -72,9 +72,7 @@ export function addMembershipCommands(program: Command, exitWith: ExitWith): voi
   remote(program, 'apply', 'start what `plan` shows, and return when the cluster has agreed')
     .option('--epoch <epoch>', 'the epoch that `plan` printed: refused if the cluster has changed since', count)
     .option(...ACCEPT)
-    .action(
-      exitWith((options: ApplyOptions & { epoch?: number }) => applied(clientOf(options), options, options.epoch)),
-    );
+    .action(exitWith(apply));
 }
 
 async function stage(change: ClusterChange, options: ChangeOptions): Promise<number> {
@@ -139,17 +137,27 @@ async function stageAndApply(client: QuorateClient, change: ClusterChange, optio
     return EXIT.error;
   }
   const { length } = await stageOnceKnown(client, change);
-  try {
-    return await applied(client, options);
-  } catch (error) {
-    const isWithdrawn = hasCode(error, 'conflict') && (await withdraw(client, length));
-    const discard = nextCommand('plan --discard', options);
-    say(isWithdrawn ? 'nothing was changed' : `the change is still staged: \`${discard}\` drops it`);
+  const view = await applyPlan(client, undefined, options.acceptQuorumLoss).catch(async (error: unknown) => {
+    if (!(error instanceof ClientError)) throw error;
+    const isWithdrawn = error.code === 'conflict' && (await withdraw(client, length));
+    say(isWithdrawn ? 'nothing was changed' : stateAfter(error, options));
     throw error;
-  }
+  });
+  return showApplied(view, options);
 }
 
-/** Discards a rejected change, which would block the next one. Keeps it if other changes have been staged meanwhile. */
+/** A look at the plan would prove nothing after an unknown outcome: the cluster can still commit the request later. */
+function stateAfter({ outcome }: ClientError, options: UrlOptions): string {
+  const command = (name: string): string => `\`${nextCommand(name, options)}\``;
+  return outcome === 'unknown'
+    ? `cannot tell whether the change was applied: ${command('status')} shows it once it has begun, and ${command('plan')} while it is staged`
+    : `this command has not applied the change, which may still be staged: ${command('plan --discard')} drops it`;
+}
+
+/**
+ * Discards a rejected change, which would block the next one. Keeps it if other changes have been staged meanwhile.
+ * Returns whether it is known to be discarded.
+ */
 async function withdraw(client: QuorateClient, staged: number): Promise<boolean> {
   try {
     const { changes } = await client.plan();
@@ -175,8 +183,11 @@ async function plan(options: UrlOptions & { readonly discard?: true }): Promise<
   return code;
 }
 
-async function applied(client: QuorateClient, options: ApplyOptions, epoch?: number): Promise<number> {
-  const view = await applyPlan(client, epoch, options.acceptQuorumLoss);
+async function apply(options: ApplyOptions & { readonly epoch?: number }): Promise<number> {
+  return showApplied(await applyPlan(clientOf(options), options.epoch, options.acceptQuorumLoss), options);
+}
+
+async function showApplied(view: PlanView, options: UrlOptions): Promise<number> {
   await showHeadline(view, 'applied');
   say(`begun: \`${nextCommand('status --wait', options)}\` shows the progress, and returns when all is in place`);
   return EXIT.ok;

@@ -5,7 +5,14 @@ import { levelWord } from '../../core/quorum/quorum-spec.ts';
 import { type ClientCalls, ignoreFailure } from '../calls/client-calls.ts';
 import { definedFields } from '../calls/defined-fields.ts';
 import { ClientError, hasCode } from '../client-error.ts';
-import { badResponse, documentOf, jsonOf, type NodeResponse, problemOf } from '../requests/response.ts';
+import {
+  badResponse,
+  changeProblemOf,
+  documentOf,
+  jsonOf,
+  type NodeResponse,
+  problemOf,
+} from '../requests/response.ts';
 
 /** Null resets a property to the cluster's. Missing properties stay as they are. */
 export type BucketChanges = {
@@ -108,7 +115,7 @@ export class PropertyChange {
     const content = { headers: { 'content-type': 'application/json' }, body: Buffer.from(JSON.stringify(document)) };
     const path = `/v1/buckets/${this.bucket}`;
     const response = await this.calls.send({ method, path, signal: this.signal, urls, ...content });
-    if (response.status >= 300) throw problemOf(response);
+    if (response.status >= 300) throw changeProblemOf(response);
     if (response.status !== 204) throw badResponse(response, `status ${response.status} instead of 204`);
     return response.headers.get('quorate-unconfirmed')?.split(/, */) ?? [];
   }

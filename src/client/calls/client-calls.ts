@@ -6,7 +6,14 @@ import { headerBytes } from '../../platform/encoding/header-text.ts';
 import { badArgument, ClientError } from '../client-error.ts';
 import type { DegradeOptions } from '../degrade/degrade-options.ts';
 import { Degrader } from '../degrade/degrader.ts';
-import { badResponse, documentOf, type NodeResponse, problemOf, writeProblemOf } from '../requests/response.ts';
+import {
+  badResponse,
+  changeProblemOf,
+  documentOf,
+  type NodeResponse,
+  problemOf,
+  writeProblemOf,
+} from '../requests/response.ts';
 import type { Transport, TransportRequest } from '../requests/transport.ts';
 import type { KeyUse } from '../routing/node-order.ts';
 import { bytesOf, type EncodedValue } from '../values/stored-value.ts';
@@ -70,7 +77,7 @@ export class ClientCalls {
         ? {}
         : { headers: { 'content-type': 'application/json' }, body: Buffer.from(JSON.stringify(document)) };
     const response = await this.send({ method, path, signal: options.signal, ...content });
-    if (response.status >= 300) throw problemOf(response);
+    if (response.status >= 300) throw changeProblemOf(response);
     return response;
   }
 

@@ -1,7 +1,7 @@
 import { setTimeout } from 'node:timers/promises';
 import { jitteredBackoffMs } from '../../core/backoff.ts';
 import type { BatchOptions } from '../calls/call-options.ts';
-import { ClientError } from '../client-error.ts';
+import { ClientError, withOutcome } from '../client-error.ts';
 import { NODE_FAILED } from '../requests/round.ts';
 
 /** The minimum number of attempts, and the minimum time to retry: as long as a node may take to restart. */
@@ -32,13 +32,17 @@ export class BulkRetries {
   /** `name`: for `onDelay`. */
   async run<Result>(name: string, write: () => Promise<Result>): Promise<Result> {
     const beganMs = performance.now();
+    let mayBeApplied = false;
     for (let attempt = 1; ; attempt++) {
       try {
         const result = await write();
         this.progressMs = performance.now();
         return result;
       } catch (error) {
-        if (!this.isTransient(error, attempt, beganMs)) throw error;
+        if (!(error instanceof ClientError)) throw error;
+        // That a later attempt was not applied says nothing about the earlier ones.
+        mayBeApplied ||= error.outcome === 'unknown';
+        if (!this.isTransient(error, attempt, beganMs)) throw mayBeApplied ? withOutcome(error, 'unknown') : error;
         if (attempt >= SILENT_ATTEMPTS && !this.hasWaited) {
           this.hasWaited = true;
           this.onDelay(name, error);
@@ -49,8 +53,8 @@ export class BulkRetries {
     }
   }
 
-  private isTransient(error: unknown, attempt: number, beganMs: number): error is ClientError {
-    if (!(error instanceof ClientError) || !TRANSIENT.has(error.code)) return false;
+  private isTransient(error: ClientError, attempt: number, beganMs: number): boolean {
+    if (!TRANSIENT.has(error.code)) return false;
     // Overloaded nodes are retried for as long as there is any progress.
     const sinceMs = error.code === 'overloaded' ? Math.max(beganMs, this.progressMs) : beganMs;
     return attempt < ATTEMPTS_MIN || performance.now() < sinceMs + RESTART_MS;

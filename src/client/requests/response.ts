@@ -41,6 +41,13 @@ export function writeProblemOf(response: NodeResponse): ClientError {
   return withOutcome(error, error.outcome ?? (response.status < 500 ? 'not_applied' : 'unknown'));
 }
 
+/** A node states no outcome for a change of the cluster. One that it has proposed can be committed after its error. */
+export function changeProblemOf(response: NodeResponse): ClientError {
+  const error = problemOf(response);
+  const mayBeProposed = response.status >= 500 && error.code !== 'not-ready';
+  return mayBeProposed ? withOutcome(error, error.outcome ?? 'unknown') : error;
+}
+
 export function describedProblem(fields: Fields, response: NodeResponse): ClientError {
   const { status, headers } = response;
   const { code, title, detail, outcome, retryable, field, epoch, required, acked, owners, linearizable } = fields;
