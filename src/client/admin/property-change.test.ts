@@ -41,6 +41,17 @@ it('replaces all properties at a node that cannot merge them, and keeps those th
   expect(sent).toEqual({ r: 1, ttl: '1h' });
 });
 
+it('replaces no properties that it cannot read, at a node that cannot merge them', async () => {
+  const server = await CannedServer.start(({ method }): CannedAnswer => {
+    if (method === 'PATCH') return problem(405, 'method-not-allowed', 'Method not allowed', 'expected GET, PUT');
+    return method === 'GET' ? { status: 200, body: '{}' } : { status: 204 };
+  });
+  onTestFinished(() => server.stop());
+  const change = new QuorateClient([server.address]).bucket('b').configure({ ttl: '1h' });
+  await expect(change).rejects.toThrow('no Quorate-Properties');
+  expect(server.requests.map(({ method }) => method)).not.toContain('PUT');
+});
+
 it.each([Number.NaN, Number.POSITIVE_INFINITY])('does not reset a property that is given as %d', async (quotaBytes) => {
   const bucket = new QuorateClient([await leaderless('n1', 3, {})]).bucket('b');
   await expect(bucket.configure({ quotaBytes })).rejects.toThrow('quotaBytes: expected a finite number');

@@ -99,11 +99,13 @@ export class PropertyChange {
       if (!hasCode(error, 'method-not-allowed')) throw error;
     }
     // Legacy: a node with release 0.14.0 can only replace all properties.
-    const own = ownPropertiesOf(await this.get(`/v1/buckets/${this.bucket}`, urls));
+    const response = await this.get(`/v1/buckets/${this.bucket}`, urls);
+    const own = ownPropertiesOf(response);
+    if (own === undefined) throw badResponse(response, 'no Quorate-Properties: expected release 0.14.0 or later');
     const named = Object.entries(this.changes).filter(([, value]) => value !== undefined);
     const properties = definedFields({ ...own, ...Object.fromEntries(named) });
     // Without `conflict`, a linearizable bucket would stay so, and the node would report success.
-    if (this.changes.conflict === null && own?.conflict === 'refuse') properties.conflict = 'siblings';
+    if (this.changes.conflict === null && own.conflict === 'refuse') properties.conflict = 'siblings';
     return this.send('PUT', properties, urls);
   }
 
