@@ -12,12 +12,12 @@ import { messageOf } from '../../platform/contracts/errors.ts';
 import { type Hashes, loadHashes } from '../../platform/system/hash.ts';
 import {
   type DumpedCrdt,
-  type DumpedExpiry,
   type DumpedKey,
   type DumpedPiece,
   type DumpedVersion,
   dumpedKeyOf,
 } from '../load/dump-line.ts';
+import { hasExpired, withoutExpired } from '../load/expired-values.ts';
 import { KeyCount } from './key-count.ts';
 import { KeyCreator } from './key-creator.ts';
 import { KeyErrors, reportDelay } from './key-errors.ts';
@@ -41,12 +41,14 @@ const BATCH_SHARE = 1 / 3;
 type Writes = () => readonly Promise<unknown>[];
 
 /**
- * Writes many keys idempotently: afterwards each has exactly the given values, however often this is repeated. Keys
- * without values are deleted. A single value replaces the existing ones, and siblings replace those from before, but
- * not each other. A CRDT is set in one operation. Only a value of another type is deleted first, and it is written back
- * if the new one is rejected. Only a large collection takes several steps, one for each piece.
+ * Writes many keys idempotently: afterwards each has exactly the given values, however often this is repeated. A single
+ * value replaces the existing ones, and siblings replace those from before, but not each other. A CRDT is set in one
+ * operation. Only a value of another type is deleted first, and it is written back if the new one is rejected. Only a
+ * large collection takes several steps, one for each piece.
  *
  * So writes can be retried even if they may have been applied, which the client never does by itself.
+ *
+ * Expired values are skipped. Writing one would delete its key, which a client may have renewed since the dump.
  *
  * With `ifAbsent`, it only writes keys that have no value, and deletes none. Of the lines of one key, the first wins.
  */
@@ -98,7 +100,7 @@ export class KeyWriter {
     return this.present.size;
   }
 
-  /** The keys that `ifAbsent` has not written, because the given values have expired. */
+  /** The keys with a line that was skipped, because all its values have expired. */
   get expired(): number {
     return this.outlived.size;
   }
@@ -153,9 +155,7 @@ export class KeyWriter {
     this.open.add(key.key);
     this.openBytes += key.bytes;
     try {
-      if (this.creator !== undefined) await this.writeIfAbsent(key, this.creator);
-      else if (key.piece === undefined) await this.writeWhole(key);
-      else await this.writePieces(key, [key.piece]);
+      await this.writeLine(key);
     } catch (error) {
       this.errors.report(key.name, await this.writeBack(key.key, error));
     }
@@ -163,6 +163,24 @@ export class KeyWriter {
     this.earlier.delete(key.key);
     this.openBytes -= key.bytes;
     this.ended();
+  }
+
+  private async writeLine(line: KeyToWrite): Promise<void> {
+    // A read could miss the key's earlier line, if the quorums are small.
+    if (this.creator !== undefined && (this.done.has(line.key) || this.present.has(line.key))) return;
+    const live = withoutExpired(line);
+    if (live === undefined) this.skipExpired(line);
+    else if (live.piece !== undefined) await this.writePieces(live, [live.piece]);
+    else if (this.creator !== undefined) await this.writeIfAbsent(live, this.creator);
+    else await this.writeWhole(live);
+  }
+
+  private skipExpired({ key, piece }: KeyToWrite): void {
+    this.outlived.add(key);
+    if (piece === undefined) return;
+    const isCutOff = piece.number === 1 && this.pieces.isUnfinished(key);
+    this.pieces.skip(key);
+    if (isCutOff) throw new Error(`the earlier pieces of ${JSON.stringify(key)} lack their last one${this.incomplete}`);
   }
 
   private async writeWhole(key: KeyToWrite): Promise<void> {
@@ -179,23 +197,14 @@ export class KeyWriter {
   }
 
   private async writeIfAbsent(key: KeyToWrite, creator: KeyCreator): Promise<void> {
-    // A read could miss the key's earlier line, if the quorums are small.
-    if (this.done.has(key.key) || this.present.has(key.key)) return;
-    if (key.piece !== undefined && !hasExpired(key.piece)) return this.writePieces(key, [key.piece]);
-    if (key.piece === undefined && this.pieces.hasBegun(key.key)) return;
-    const live = withoutExpired(key);
-    if (live.merged === undefined && live.versions.length === 0) {
-      if (key.piece !== undefined) this.pieces.skip(key.key);
-      this.outlived.add(key.key);
-      return;
-    }
+    if (this.pieces.hasBegun(key.key)) return;
     try {
-      const isCreated = await this.fitting(live, (one) => creator.create(one));
-      if (isCreated && live.versions.length > 1 && !this.keepsSiblings)
-        await this.retries.run(key.name, () => this.requireSiblings(live));
+      const isCreated = await this.fitting(key, (one) => creator.create(one));
+      if (isCreated && key.versions.length > 1 && !this.keepsSiblings)
+        await this.retries.run(key.name, () => this.requireSiblings(key));
       (isCreated ? this.done : this.present).add(key.key);
     } catch (error) {
-      const pieces = hasCode(error, 'value-too-large') ? piecesOfLine(live) : [];
+      const pieces = hasCode(error, 'value-too-large') ? piecesOfLine(key) : [];
       if (pieces.length === 0) throw error;
       await this.writePieces(key, pieces);
     }
@@ -204,10 +213,9 @@ export class KeyWriter {
   private writeValues(key: KeyToWrite, { deletesFirst }: { readonly deletesFirst: boolean }): Promise<unknown> {
     let operation: Writes | undefined;
     return this.retries.run(key.name, async () => {
-      const live = withoutExpired(key);
-      if (live.merged === undefined) return this.replace(live, deletesFirst);
+      if (key.merged === undefined) return this.replace(key, deletesFirst);
       // Retries must repeat the operation: nodes reject a different one with the same idempotency key.
-      operation ??= await this.operationOf(key.key, live.merged, await this.find(key), deletesFirst);
+      operation ??= await this.operationOf(key.key, key.merged, await this.find(key), deletesFirst);
       return allOf(operation());
     });
   }
@@ -280,8 +288,8 @@ export class KeyWriter {
 
   private replace(key: KeyToWrite, deletesFirst: boolean): Promise<unknown> {
     const [only, another] = key.versions;
-    if (deletesFirst || another !== undefined) return this.replaceSeen(key, deletesFirst);
-    return only === undefined ? this.remove(key.key) : this.put(key.key, only);
+    if (only !== undefined && another === undefined && !deletesFirst) return this.put(key.key, only);
+    return this.replaceSeen(key, deletesFirst);
   }
 
   /** Replaces the existing values by writes that do not replace each other. */
@@ -363,16 +371,6 @@ function jsonOf(content: Content): unknown {
     return undefined;
   }
 }
-
-/** Drops the values that have expired. A key that has none left is deleted, so that no older value stays. */
-function withoutExpired(key: KeyToWrite): KeyToWrite {
-  const { merged, versions } = key;
-  if (merged === undefined ? !versions.some(hasExpired) : !hasExpired(merged)) return key;
-  return { key: key.key, name: key.name, bytes: key.bytes, versions: versions.filter((one) => !hasExpired(one)) };
-}
-
-const hasExpired = ({ expires }: DumpedExpiry): boolean =>
-  expires !== undefined && expires !== 'never' && Date.parse(expires) <= Date.now();
 
 /** A plain value cannot replace a CRDT, nor vice versa, and one operation that replaces all may be too large. */
 function mustDeleteFirst({ merged }: KeyToWrite, error: unknown): boolean {

@@ -78,9 +78,13 @@ export class PieceWrites {
     this.etags.delete(key);
   }
 
-  /** The keys whose last piece is missing. */
+  /** Whether the key's last piece is missing. */
+  isUnfinished(key: string): boolean {
+    return (this.next.get(key) ?? 0) > 0;
+  }
+
   get unfinished(): readonly string[] {
-    return [...this.next].filter(([, number]) => number > 0).map(([key]) => key);
+    return [...this.next.keys()].filter((key) => this.isUnfinished(key));
   }
 }
 

@@ -36,6 +36,8 @@ class BusyStore extends MemoryNodeApi {
   }
 }
 
+const PAST = '2020-01-01T00:00:00Z';
+
 const folder = mkdtempSync(join(tmpdir(), 'quorate-load-'));
 afterAll(() => rmSync(folder, { recursive: true }));
 
@@ -101,6 +103,21 @@ describe('quorate load', () => {
     expect(await run(['load', 'b'], input)).toEqual({ code: 0, text: 'b: 1 key loaded\n', stderr: '' });
     const last = await client.get('b', 'a');
     expect(last.kind === 'siblings' && last.siblings.map((one) => one.text())).toEqual(['3', '4']);
+  });
+
+  it('counts stored, expired and refused keys apart, and keeps the value of a key whose line has expired', async () => {
+    await client.put('b', 'renewed', 'now');
+    const expired = ['renewed', 'gone'].map((key) => ({ key, value: 'then', expires: PAST }));
+    const { code, text } = await run(['load', 'b'], lines(...expired, { key: 'new', value: 'v' }, { key: 'bad' }));
+    expect([code, text]).toEqual([1, 'b: 1 key loaded, 2 expired, 1 line failed\n']);
+    expect((await client.list('b')).keys).toEqual(['new', 'renewed']);
+    expect((await run(['get', 'b', 'renewed'])).text).toBe('now');
+  });
+
+  it.each([0, 2 * 1024 * 1024])('uses the last line of a key that has not expired, %i bytes apart', async (gap) => {
+    const input = lines({ key: 'a', value: 'live' }, ' '.repeat(gap), { key: 'a', value: 'over', expires: PAST });
+    expect(await run(['load', 'b'], input)).toEqual({ code: 0, text: 'b: 1 key loaded, 1 expired\n', stderr: '' });
+    expect((await run(['get', 'b', 'a'])).text).toBe('live');
   });
 
   it('takes an array in UTF-16, passes over lines of blanks, and counts a key once, however far apart it comes', async () => {

@@ -12,6 +12,7 @@ import { countOf, progressText, rateText, readableCount } from '../progress.ts';
 import type { UrlOptions } from '../remote-command.ts';
 import { LiveLines, print } from '../terminal.ts';
 import { decompressed } from './decompressed.ts';
+import { withoutExpired } from './expired-values.ts';
 import { FileDecoder } from './file-decoder.ts';
 import { KeyReader } from './key-reader.ts';
 import { TargetBucket } from './target-bucket.ts';
@@ -66,11 +67,11 @@ async function loadAll(
   withBar: boolean,
 ): Promise<void> {
   const beganMs = performance.now();
-  /** By key: if a key occurs on several lines, the last one wins. With `ifAbsent`, and for pieces, by line. */
+  /** By key: if a key occurs on several lines, the last one wins. With `ifAbsent`, and for pieces and expired lines, by line. */
   const keys = new Map<string | KeyToWrite, KeyToWrite>();
   const take = (key: KeyToWrite): void => {
     target.note(key);
-    const replaces = key.piece === undefined && !options.ifAbsent;
+    const replaces = key.piece === undefined && !options.ifAbsent && withoutExpired(key) !== undefined;
     if (replaces) keys.delete(key.key);
     keys.set(replaces ? key.key : key, key);
   };

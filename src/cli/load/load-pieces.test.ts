@@ -62,7 +62,22 @@ it('starts over at each first piece, and lets the last line of a key win', async
   expect([await textOf('a'), await textOf('b')]).toEqual(['["1","2"]', 'last']);
 });
 
+const expired = (line: object) => ({ ...line, expires: '2020-01-01T00:00:00Z' });
+
+it('keeps a collection whose pieces in the file have expired', async () => {
+  await load([piece('a', 1, ['now'], true)]);
+  const loaded = await load([piece('a', 1, ['1']), piece('a', 2, ['2'], true)].map(expired));
+  expect(loaded).toEqual({ code: 0, text: 'b: 0 keys loaded, 1 expired\n', stderr: '' });
+  expect(await textOf('a')).toBe('["now"]');
+});
+
 it.each([
+  [
+    'the end before expired pieces',
+    [piece('a', 1, ['1']), expired(piece('a', 1, ['x'])), expired(piece('a', 2, ['y'], true))],
+    'line 2: the earlier pieces of "a" lack their last one',
+    '["1"]',
+  ],
   ['the last piece', [piece('a', 1, ['1'])], '"a": its last piece is missing', '["1"]'],
   ['the first piece', [piece('a', 2, ['2'], true)], 'line 1: expected piece 1 of "a", not 2', undefined],
   [
@@ -73,7 +88,7 @@ it.each([
   ],
 ])('reports once that %s is missing', async (_, lines, message, stored) => {
   const { code, text, stderr } = await load(lines);
-  expect([code, text]).toEqual([1, 'b: 0 keys loaded, 1 line failed\n']);
+  expect([code, text]).toEqual([1, expect.stringMatching(/^b: 0 keys loaded, (1 expired, )?1 line failed\n$/)]);
   expect(stderr).toContain(`${message}. The collection may be incomplete`);
   expect(await textOf('a')).toBe(stored);
 });

@@ -1,4 +1,4 @@
-/** After `load`, each key has exactly the values of its line, whatever it had before. Real processes. */
+/** After `load`, each key has exactly the values of its line, unless all of those have expired. Real processes. */
 import { expect, it } from 'vitest';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
 import { quorate } from '../../support/command-line.ts';
@@ -61,19 +61,23 @@ it.each([
   ['siblings', { ...PLAIN, ...SIBLINGS, ...TYPED }],
   ['lww', { ...PLAIN, ...TYPED }],
   ['refuse', PLAIN],
-])('gives an existing key what a new one gets, under `conflict: %s`', async (conflict, contents) => {
-  const { load, read } = await bucketWith(conflict);
-  const lines = Object.entries(contents);
-  const pairs = lines.flatMap(([old, before]) =>
-    lines.map(([name, after]) => ({ key: `${old} > ${name}`, name, before, after })),
-  );
-  const loaded = { code: 0, stderr: '' };
-  expect(await load(lines.map(([key, line]) => ({ key, ...line })))).toEqual(loaded);
-  expect(await load(pairs.map(({ key, before }) => ({ key, ...before })))).toEqual(loaded);
-  expect(await load(pairs.map(({ key, after }) => ({ key, ...after })))).toEqual(loaded);
-  for (const [name] of lines) if (name.startsWith('expired')) expect(await read(name), name).toEqual([]);
-  for (const { key, name } of pairs) expect.soft(await read(key), key).toEqual(await read(name));
-});
+])(
+  'gives an existing key what a new one gets, or keeps it if its line has expired, under `conflict: %s`',
+  async (conflict, contents) => {
+    const { load, read } = await bucketWith(conflict);
+    const lines = Object.entries(contents);
+    const pairs = lines.flatMap(([old, before]) =>
+      lines.map(([name, after]) => ({ key: `${old} > ${name}`, old, name, before, after })),
+    );
+    const loaded = { code: 0, stderr: '' };
+    expect(await load(lines.map(([key, line]) => ({ key, ...line })))).toEqual(loaded);
+    expect(await load(pairs.map(({ key, before }) => ({ key, ...before })))).toEqual(loaded);
+    expect(await load(pairs.map(({ key, after }) => ({ key, ...after })))).toEqual(loaded);
+    for (const [name] of lines) if (name.startsWith('expired')) expect(await read(name), name).toEqual([]);
+    for (const { key, old, name } of pairs)
+      expect.soft(await read(key), key).toEqual(await read(name.startsWith('expired') ? old : name));
+  },
+);
 
 it.each([
   ['lww', SIBLINGS.siblings],
