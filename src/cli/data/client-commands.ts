@@ -120,6 +120,12 @@ export function addDataCommands(program: Command, exitWith: ExitWith): void {
     .argument('[file]', 'plain or gzip; stdin by default')
     .option('--key <name>', 'the column of a table, or the field of the objects, that contains the keys')
     .option('--encoding <name>', 'such as windows-1252; UTF-8 and UTF-16 are detected', encoding)
+    .addOption(
+      new Option(
+        '--zone <name>',
+        'the time zone of `expires` where it has none, such as UTC or Europe/Paris',
+      ).conflicts('key'),
+    )
     .option('--if-absent', 'store only the keys that have no value, and leave all others alone')
     .option('--r <level>', 'replace only the versions found on this many replicas; default: a majority', levelFrom(1))
     .option('--w <level>', 'replicas that must acknowledge each write', levelFrom(1))

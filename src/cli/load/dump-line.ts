@@ -1,5 +1,6 @@
 /** Parses lines of NDJSON with a key and its values: those of a dump or a listing, and simple ones written by hand. */
 import { isUtf8 } from 'node:buffer';
+import type { Zone } from 'luxon';
 import type { BucketChanges } from '../../client/admin/property-change.ts';
 import type { ListedEntry } from '../../client/many-keys/listing.ts';
 import type { Piece } from '../../client/values/collection.ts';
@@ -66,8 +67,11 @@ const VERSION_FIELDS = ['value', 'valueBase64', 'json', 'contentType', 'meta', '
 /** Fields that refer to writes of the listed bucket, and have no meaning in another one. */
 const IGNORED_FIELDS = ['dot', 'lastModified', 'context', 'etag'];
 
-/** Undefined for the last line of a listing, and for a blank line. Errors: an Error that says what is malformed. */
-export function readDumpLine(line: Uint8Array): DumpedKey | undefined {
+/**
+ * Undefined for the last line of a listing, and for a blank line. `zone` applies to times that have none. Errors: an
+ * Error that says what is malformed.
+ */
+export function readDumpLine(line: Uint8Array, zone?: Zone): DumpedKey | undefined {
   const text = textOfLine(line);
   if (text === undefined) return undefined;
   const fields = fieldsOf(parse(text));
@@ -78,7 +82,7 @@ export function readDumpLine(line: Uint8Array): DumpedKey | undefined {
     throw new Error('the saved listing is incomplete');
   }
   const properties = propertiesOf(fields);
-  return properties === undefined ? dumpedKeyIn(fields) : { ...dumpedKeyIn(fields), properties };
+  return properties === undefined ? dumpedKeyIn(fields, zone) : { ...dumpedKeyIn(fields, zone), properties };
 }
 
 function propertiesOf({ bucket, context, piece }: Fields): BucketChanges | undefined {
@@ -88,15 +92,15 @@ function propertiesOf({ bucket, context, piece }: Fields): BucketChanges | undef
   return Object.keys(bucket).length === 0 ? undefined : bucket;
 }
 
-function dumpedKeyIn(fields: Fields): DumpedKey {
+function dumpedKeyIn(fields: Fields, zone: Zone | undefined): DumpedKey {
   const { key, siblings, bucket: _, ...version } = fields;
   if (key === undefined) throw new NoKeyError(Object.keys(fields));
   if (typeof key !== 'string') throw new Error('expected a field "key" with text');
-  if (siblings === undefined && 'piece' in version) return { key, versions: [], piece: pieceOf(version) };
-  if (siblings === undefined) return { key, ...contentOf([version]) };
+  if (siblings === undefined && 'piece' in version) return { key, versions: [], piece: pieceOf(version, zone) };
+  if (siblings === undefined) return { key, ...contentOf([version], zone) };
   if (!Array.isArray(siblings) || siblings.length === 0) throw new Error('siblings: expected a list of values');
   rejectUnknown(version, IGNORED_FIELDS);
-  return { key, ...contentOf(siblings.map(fieldsOf)) };
+  return { key, ...contentOf(siblings.map(fieldsOf), zone) };
 }
 
 /** A stored key, as its line in a dump would be parsed. */
@@ -112,12 +116,12 @@ export function dumpedKeyOf({ key, siblings }: ListedEntry): DumpedKey {
   return { key, versions };
 }
 
-function contentOf(siblings: readonly Fields[]): Omit<DumpedKey, 'key'> {
+function contentOf(siblings: readonly Fields[], zone: Zone | undefined): Omit<DumpedKey, 'key'> {
   const merged = siblings.find(({ type }) => type !== undefined);
-  if (merged === undefined) return { versions: siblings.map(versionOf) };
+  if (merged === undefined) return { versions: siblings.map((one) => versionOf(one, zone)) };
   // Such a key can only come from concurrent writers.
   if (siblings.length > 1) throw new Error(`siblings: nothing can be stored beside a ${merged.type}`);
-  return { versions: [], merged: operationOf(merged) };
+  return { versions: [], merged: operationOf(merged, zone) };
 }
 
 /** Undefined for a blank line. Errors: an Error if it is not UTF-8. */
@@ -141,7 +145,7 @@ function fieldsOf(document: unknown): Fields {
   throw new Error('expected an object, such as {"key":"a","value":"text"}');
 }
 
-function pieceOf(fields: Fields): DumpedPiece {
+function pieceOf(fields: Fields, zone: Zone | undefined): DumpedPiece {
   rejectUnknown(fields, ['piece', 'last', 'contentType', 'json', 'ttl', 'expires']);
   const { last: isLast = false, json: members } = fields;
   const number = rounded(fields.piece);
@@ -151,22 +155,22 @@ function pieceOf(fields: Fields): DumpedPiece {
   const contentType = textOf(fields, 'contentType');
   if (contentType === undefined || members === undefined)
     throw new Error('expected the fields "contentType" and "json" in a piece');
-  return { number, isLast, contentType, members, ...expiryOf(fields) };
+  return { number, isLast, contentType, members, ...expiryOf(fields, zone) };
 }
 
-function versionOf(fields: Fields): DumpedVersion {
+function versionOf(fields: Fields, zone: Zone | undefined): DumpedVersion {
   if ('tooLarge' in fields) throw new Error('a listing lacks the members of a large collection: use `quorate dump`');
   rejectUnknown(fields, [...VERSION_FIELDS, ...IGNORED_FIELDS]);
   return {
     value: storedValueOf(fields),
     contentType: textOf(fields, 'contentType'),
     meta: metaOf(fields),
-    ...expiryOf(fields),
+    ...expiryOf(fields, zone),
   };
 }
 
 /** Uses only the operation, since the value itself is redundant. */
-function operationOf(fields: Fields): DumpedCrdt {
+function operationOf(fields: Fields, zone: Zone | undefined): DumpedCrdt {
   rejectUnknown(fields, ['type', 'operation', ...VERSION_FIELDS, ...IGNORED_FIELDS]);
   const type = CRDT_TYPES.find((known) => known === fields.type);
   if (type === undefined) throw new Error(`type: expected ${CRDT_TYPES.join(', ')}`);
@@ -175,17 +179,17 @@ function operationOf(fields: Fields): DumpedCrdt {
   CRDT_RULES[type].read(operation, (path, reason) => new Error(`operation${path && `.${path}`}: ${reason}`));
   if (typeof operation !== 'object' || operation === null || ['remove', 'min', 'max'].some((name) => name in operation))
     throw new Error('operation: expected one that makes the whole value, and removes nothing, without bounds');
-  return { type, operation, ...expiryOf(fields) };
+  return { type, operation, ...expiryOf(fields, zone) };
 }
 
-function expiryOf(fields: Fields): DumpedExpiry {
+function expiryOf(fields: Fields, zone: Zone | undefined): DumpedExpiry {
   const [ttl, time] = [textOf(fields, 'ttl'), textOf(fields, 'expires')];
   // A value that was read without an expiry keeps none, whatever the `ttl` of the target bucket.
   const neverExpires = time === 'never' || (time === undefined && ttl === undefined && 'lastModified' in fields);
   if (neverExpires) return { ttl: undefined, expires: 'never' };
   if (time === undefined) return { ttl, expires: undefined };
   try {
-    return { ttl: undefined, expires: new Date(readTime(time)).toISOString() };
+    return { ttl: undefined, expires: new Date(readTime(time, zone)).toISOString() };
   } catch (cause) {
     throw new Error(`expires: ${messageOf(cause)}`, { cause });
   }

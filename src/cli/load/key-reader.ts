@@ -1,3 +1,4 @@
+import type { Zone } from 'luxon';
 import { LineSplitter } from '../../core/text/line-splitter.ts';
 import { FatalError, messageOf } from '../../platform/contracts/errors.ts';
 import type { KeyCount } from '../data/key-count.ts';
@@ -19,13 +20,20 @@ const BELOW_COMMENTS =
 const CONVERT =
   "Convert an export of etcd, Consul or DynamoDB first: see the package's docs/import.md#from-another-store";
 
+interface ReadOptions {
+  /** The column or field that contains the keys. */
+  readonly key?: string;
+  /** The zone of times that have none. */
+  readonly zone: Zone | undefined;
+}
+
 /** Turns the text of a dump, a table or a list of JSON objects into keys to write. */
 export class KeyReader {
   private count = 0;
 
-  /** `key`: the column or field that contains the keys. `seen` counts them, to find duplicates. */
+  /** `seen` counts the keys, to find duplicates. */
   constructor(
-    private readonly key: string | undefined,
+    private readonly options: ReadOptions,
     private readonly take: (key: KeyToWrite) => void,
     private readonly failed: (name: string, error: unknown) => void,
     private readonly seen: KeyCount,
@@ -40,8 +48,8 @@ export class KeyReader {
   }
 
   private json(beginning: string): TextReader {
-    const { key } = this;
-    const read = key === undefined ? readDumpLine : (line: Buffer) => readObject(line, key);
+    const { key, zone } = this.options;
+    const read = (line: Buffer) => (key === undefined ? readDumpLine(line, zone) : readObject(line, key));
     let mayBePairs = key === 'key';
     const splitter = new LineSplitter(LINE_BYTES_MAX, (line) => {
       if (mayBePairs && line?.includes('"value":')) {
@@ -58,7 +66,7 @@ export class KeyReader {
   }
 
   private table(): TextReader {
-    const rows = new TableRows(this.key, say);
+    const rows = new TableRows(this.options.key, say);
     const table = new CsvReader({
       take: ({ cells, line }) => {
         const bytes = cells.reduce((sum, cell) => sum + cell.length, 0);
@@ -80,7 +88,7 @@ export class KeyReader {
       const found = read();
       if (found === undefined) return;
       // In a dump, the last line of a key wins. In other files, a duplicate key more likely means the wrong column.
-      if (this.key !== undefined && !this.seen.add(found.key))
+      if (this.options.key !== undefined && !this.seen.add(found.key))
         throw new Error(`duplicate key ${JSON.stringify(found.key)}: the first one is kept`);
       this.count++;
       this.take({ name, bytes, ...found });

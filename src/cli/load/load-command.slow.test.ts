@@ -120,6 +120,16 @@ describe('quorate load', () => {
     expect((await run(['get', 'b', 'a'])).text).toBe('live');
   });
 
+  it('takes the zone of times that have none from --zone', async () => {
+    const input = lines({ key: 'a', siblings: [{ value: 'v', expires: '2099-07-01 14:00:00' }] });
+    const refused = { code: 1, stderr: expect.stringMatching(/line 1: expires: .* no time zone.*--zone/) };
+    expect(await run(['load', 'b'], input)).toMatchObject(refused);
+    const unknown = { code: 2, text: '', stderr: expect.stringContaining('--zone: expected') };
+    expect(await run(['load', 'b', '--zone', 'Paris'], input)).toEqual(unknown);
+    expect(await run(['load', 'b', '--zone', 'Europe/Paris'], input)).toMatchObject({ code: 0 });
+    expect(await client.get('b', 'a')).toMatchObject({ expires: 'Wed, 01 Jul 2099 12:00:00 GMT' });
+  });
+
   it('takes an array in UTF-16, passes over lines of blanks, and counts a key once, however far apart it comes', async () => {
     const file = join(folder, 'array.json');
     const items = [...Array.from({ length: 1200 }, (_, i) => `${i}`), '0', '1199'].map((key) => ({ key, value: 'v' }));

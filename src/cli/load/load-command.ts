@@ -1,4 +1,5 @@
 import { createReadStream, fstatSync, openSync } from 'node:fs';
+import type { Zone } from 'luxon';
 import type { BatchOptions } from '../../client/calls/call-options.ts';
 import { bucketPath } from '../../client/calls/object-path.ts';
 import { readableSize } from '../../core/text/readable-size.ts';
@@ -16,10 +17,12 @@ import { withoutExpired } from './expired-values.ts';
 import { FileDecoder } from './file-decoder.ts';
 import { KeyReader } from './key-reader.ts';
 import { TargetBucket } from './target-bucket.ts';
+import { zoneNamed } from './written-time.ts';
 
 export interface LoadOptions extends Pick<BatchOptions, 'r' | 'w'>, UrlOptions {
   readonly key?: string;
   readonly encoding?: string;
+  readonly zone?: string;
   readonly ifAbsent?: true;
 }
 
@@ -38,6 +41,7 @@ export async function load(bucket: string, file: string | undefined, options: Lo
   const { url, r, w, ifAbsent } = options;
   // Checked first, so that an error which affects all lines is reported once.
   bucketPath(bucket);
+  const zone = options.zone === undefined ? undefined : zoneNamed(options.zone);
   const source = file === undefined ? { chunks: process.stdin, bytes: undefined } : open(file);
   const client = await bulkClientOf(url, { batch: true });
   await client.cluster();
@@ -45,7 +49,7 @@ export async function load(bucket: string, file: string | undefined, options: Lo
   const status = new LiveLines({ isDelayed: true });
   try {
     const show = (text: string): void => status.show([`loading ${bucket}: ${text}`]);
-    await loadAll(source, new TargetBucket(client, bucket), writer, options, show, status.isTerminal);
+    await loadAll(source, new TargetBucket(client, bucket), writer, { ...options, zone }, show, status.isTerminal);
   } finally {
     await writer.close();
     status.show([]);
@@ -62,7 +66,7 @@ async function loadAll(
   { chunks, bytes }: Source,
   target: TargetBucket,
   writer: KeyWriter,
-  options: LoadOptions,
+  options: Omit<LoadOptions, 'zone'> & { readonly zone: Zone | undefined },
   show: (text: string) => void,
   withBar: boolean,
 ): Promise<void> {
@@ -84,7 +88,7 @@ async function loadAll(
     writer.errors.report(name, error);
     writer.errors.checkLimit();
   };
-  const reader = new KeyReader(options.key, take, failed, new KeyCount((await loadHashes()).hash64));
+  const reader = new KeyReader(options, take, failed, new KeyCount((await loadHashes()).hash64));
   const file = new FileDecoder((beginning) => reader.begin(beginning), options.encoding);
   const showProgress = (done: number): void => {
     const seconds = (performance.now() - beganMs) / 1000;

@@ -2,115 +2,87 @@
  * Times as other programs and people write them. `Date.parse` guesses: it takes `01/02/2027` for 2 January, `3600` for a
  * year, and Manila's `PST` for the time of California. So do luxon's `fromISO` and `fromRFC2822`, for the last two.
  */
-import { DateTime, IANAZone } from 'luxon';
+import { type DateTime, IANAZone, Info, type Zone } from 'luxon';
+import { FatalError } from '../../platform/contracts/errors.ts';
+import { EXIT } from '../exit-codes.ts';
+import { readingsOf } from './time-formats.ts';
 
-const OPTIONS = { locale: 'en-US', numberingSystem: 'latn', zone: 'utc' } as const;
-const parsersOf = (forms: readonly string[]) => forms.map((form) => DateTime.buildFormatParser(form, OPTIONS));
-
-/** A space stands for any separator. */
-const DAYS = parsersOf(
-  ['yyyy M d', 'd M yyyy', 'M d yyyy', 'd MMM yyyy', 'd MMMM yyyy', 'MMM d yyyy', 'MMMM d yyyy'].flatMap((day) =>
-    ['', 'EEE ', 'EEEE '].map((weekday) => weekday + day),
-  ),
+/** The text from the beginning of the time of day. */
+const FROM_HOUR = String.raw`\d[:T]\d\d.*`;
+const DAY_SEPARATORS = new RegExp(`(?<!${FROM_HOUR})[ ,./-]+`, 'gi');
+/** Any name may follow an offset, but no `PM`. Luxon's own token would take `+25:99`, and has none for such names. */
+const OFFSET = String.raw`(?:UTC|GMT)? ?(?<sign>[+-])(?<hours>[01]?\d|2[0-3])(?::?(?<minutes>[0-5]\d))?(?!.*\b[ap]\.? ?m\b)(?:(?: ?[[(]| [a-z+-]).*?)?`;
+/** Only a year may follow the zone. */
+const ZONE = new RegExp(
+  String.raw`(?<=${FROM_HOUR})(?<=\d|[AP]M) ?(?:${OFFSET}|Z(?:\[.*\])?|UTC?|GMT|(?![AP]M)(?<name>[A-Z]{3,5}))(?=(?: \d{4})?$)`,
+  'i',
 );
-/** Only before a time: alone, eight digits may be a duration. */
-const COMPACT_DAYS = parsersOf(['yyyyMMdd']);
-const TIMES = parsersOf(
-  ['H:mm', 'H:mm:ss', 'H:mm:ss.u', 'h:mm a', 'h:mm:ss a', 'HH', 'HHmm', 'HHmmss', 'HHmmss.u'].map(
-    (time) => `yyyy-MM-dd ${time}`,
-  ),
-);
-
-const TIME = String.raw`(?:0?\d|1[0-2]):[\d:]+ [AP]M|\d\d?:[\d:.,]+|(?<=T)[\d.,]+`;
-/** Day, time and zone. Unix and Git put the year after or before the zone. */
-const PARTS = new RegExp(String.raw`^(.+?)(?:(?:(?<=\d)T|,? |,|(?<=\d{4}):)(${TIME})( \d{4})? ?(.*?)( \d{4})?)?$`, 'i');
-const UTC = /^(?:Z(?:\[.*\])?|UTC?|GMT)$/i;
-/** Any name of a zone may follow, but no `PM`. */
-const OFFSET = /^(?:UTC|GMT)? ?([+-])([01]?\d|2[0-3])(?::?([0-5]\d))?(?!.*\b[ap]\.? ?m\b)(?:(?: ?[[(]| [a-z+-]).*)?$/i;
-const ABBREVIATION = /^(?!UTC|GMT)[A-Z]{3,5}$/;
 const ISO_DAY = /^\d{4}-\d\d-\d\d$/;
-const ISO_TIME = /^\d\d:\d\d(?::\d\d(?:\.\d+)?)?$/;
 
 const LENGTH_MAX = 100;
 /**
  * Programs write a time that was never set as the start of their calendar: year 1 in Go and .NET, 1601 in Windows, 1900
- * in SQL Server, and 1970 in Unix, in any zone. As an expiry, such a time would delete its key.
+ * in SQL Server, and 1970 in Unix, in any zone. As an expiry, such a time would drop its value.
  */
 const UNSET_BEFORE_MS = Date.UTC(1970, 0, 3);
 
 const EXAMPLE = 'such as 2030-05-01T12:00:00Z';
 const NO_DATE = `expected a date, ${EXAMPLE}. A duration goes into the field "ttl"`;
 const WRITE_OFFSET = 'write its offset from UTC, such as 2030-05-01T12:00:00+08:00';
+const ZONES = 'such as UTC or Europe/Paris';
 
-/** In ms since 1970. `TZ` applies if it has no zone. Errors: an Error that says why the text is not exactly one time. */
-export function readTime(text: string): number {
-  const parts = text.length > LENGTH_MAX ? null : PARTS.exec(text.trim().replace(/\s+/g, ' '));
-  const [, day = '', time, year = '', zone = '', lateYear = ''] = parts ?? [];
-  const clockMs = clockOf(day + year + lateYear, time, text);
-  const ms = clockMs - (zone === '' ? 0 : offsetMsOf(zone));
-  if (Number.isNaN(new Date(ms).getTime())) throw new Error(NO_DATE);
-  if (ms < UNSET_BEFORE_MS)
-    throw new Error(`"${text}" stands for a time that was never set: omit the field, or write "never"`);
-  return zone !== '' || (time === undefined && ISO_DAY.test(day)) ? ms : inLocalZone(clockMs, text);
+/** The zone of `--zone`. Errors: FatalError (2). */
+export function zoneNamed(name: string): Zone {
+  // Node.js knows some abbreviations, but its BST is in Bangladesh.
+  const isAbbreviation = /^(?!UTC|GMT)[A-Z]{3}$/i.test(name);
+  if (IANAZone.isValidZone(name) && !isAbbreviation) return Info.normalizeZone(name);
+  throw new FatalError(`--zone: expected the name of a time zone, ${ZONES}, but found "${name}"`, EXIT.usage);
 }
 
-/** The day and time as if they were in UTC, or NaN. */
-function clockOf(day: string, time: string | undefined, text: string): number {
-  const clock = time?.replace(',', '.') ?? '00:00';
-  // A dump's own form. `Date` reads it several times as fast as luxon, and also after the year 9999.
-  const iso = new Date(`${day}T${clock}Z`);
-  if (ISO_TIME.test(clock) && iso.toJSON()?.startsWith(`${day}T`)) return iso.getTime();
-  const date = dateOf(day, time !== undefined && /^\d+$/.test(day) ? COMPACT_DAYS : DAYS, text);
-  for (const form of TIMES) {
-    const reading = DateTime.fromFormatParser(`${date} ${clock}`, form, OPTIONS);
-    if (reading.isValid) return reading.toMillis();
-  }
-  return Number.NaN;
+/** In ms since 1970. `zone` applies if the text has none. Errors: an Error that says why it is not exactly one time. */
+export function readTime(text: string, zone?: Zone): number {
+  if (text.length > LENGTH_MAX) throw new Error(NO_DATE);
+  // A dump's own form, with or without ms. `Date` reads it many times as fast as luxon, and also after the year 9999.
+  const dumped = new Date(text);
+  if (dumped.toJSON() === text.replace(/(?<=:\d\d)Z$/, '.000Z')) return checkSet(dumped.getTime(), text);
+  const spaced = text.trim().replace(/\s+/g, ' ');
+  const clock = clockOf(spaced.replace(ZONE, ''), text);
+  const ownZone = ZONE.exec(spaced)?.groups;
+  if (ownZone !== undefined) return checkSet(clock.toMillis() - offsetMsOf(ownZone), text);
+  const utcMs = checkSet(clock.toMillis(), text);
+  return ISO_DAY.test(spaced) ? utcMs : inZone(clock, zone, text);
 }
 
-/** In ISO 8601. */
-function dateOf(day: string, forms: typeof DAYS, text: string): string {
-  const spaced = day.replace(/[ ,./-]+/g, ' ');
-  const readings = forms.map((form) => DateTime.fromFormatParser(spaced, form, OPTIONS));
-  const [date, other] = new Set(readings.flatMap((reading) => reading.toISODate() ?? []));
-  if (other !== undefined)
+function checkSet(ms: number, text: string): number {
+  if (ms >= UNSET_BEFORE_MS) return ms;
+  throw new Error(`"${text}" stands for a time that was never set: omit the field, or write "never"`);
+}
+
+/** The day and time as if they were in UTC. */
+function clockOf(withoutZone: string, text: string): DateTime {
+  const readings = readingsOf(withoutZone.replace(DAY_SEPARATORS, ' ').replace(/\bSept\b/i, 'Sep'));
+  if (readings.length === 0) throw new Error(NO_DATE);
+  const [clock, other] = readings.filter(({ isValid }) => isValid);
+  // Luxon takes `13:00 AM` for 13:00.
+  if (clock === undefined || (clock.hour > 12 && /AM/i.test(withoutZone)))
+    throw new Error(`expected a date, but the calendar or the clock has no "${text}"`);
+  if (other !== undefined && !other.equals(clock))
     throw new Error(`the day or the month may come first in "${text}": begin with the year, ${EXAMPLE}`);
-  if (date !== undefined) return date;
-  const hasForm = readings.some(({ invalidReason }) => invalidReason !== 'unparsable');
-  throw new Error(hasForm ? `expected a date, but the calendar has no day "${text}"` : NO_DATE);
+  return clock;
 }
 
-function offsetMsOf(zone: string): number {
-  if (UTC.test(zone)) return 0;
-  if (ABBREVIATION.test(zone)) throw new Error(`a name such as "${zone}" can mean several zones: ${WRITE_OFFSET}`);
-  const [, sign, hours, minutes = 0] = OFFSET.exec(zone) ?? [];
-  if (sign === undefined) throw new Error(NO_DATE);
+function offsetMsOf({ name, sign, hours = '0', minutes = '0' }: Readonly<Record<string, string>>): number {
+  if (name !== undefined) throw new Error(`a name such as "${name}" can mean several zones: ${WRITE_OFFSET}`);
   return (sign === '-' ? -1 : 1) * (60 * Number(hours) + Number(minutes)) * 60_000;
 }
 
-/** Uses the zone of the process, which Node.js takes from `TZ`, because luxon's named zones are many times slower. */
-function inLocalZone(clockMs: number, text: string): number {
-  const { TZ = '' } = process.env;
-  if (TZ === '')
-    throw new Error(`"${text}" has no time zone: ${WRITE_OFFSET}, or set TZ, such as TZ=UTC or TZ=Europe/Paris`);
-  checkZone(TZ);
-  const local = DateTime.fromMillis(clockMs, OPTIONS).setZone('system', { keepLocalTime: true });
-  if (local.toMillis() + local.offset * 60_000 !== clockMs)
-    throw new Error(`"${text}" does not exist in ${TZ}, whose clocks skip it: ${WRITE_OFFSET}`);
+/** Never the zone of the process: containers set `TZ` for their logs, while SQLite writes UTC without saying so. */
+function inZone(clock: DateTime, zone: Zone | undefined, text: string): number {
+  if (zone === undefined) throw new Error(`"${text}" has no time zone: ${WRITE_OFFSET}, or pass --zone, ${ZONES}`);
+  const local = clock.setZone(zone, { keepLocalTime: true });
+  if (local.toMillis() + local.offset * 60_000 !== clock.toMillis())
+    throw new Error(`"${text}" does not exist in ${zone.name}, whose clocks skip it: ${WRITE_OFFSET}`);
   if (local.getPossibleOffsets().length > 1)
-    throw new Error(`"${text}" exists twice in ${TZ}, whose clocks repeat it: ${WRITE_OFFSET}`);
+    throw new Error(`"${text}" exists twice in ${zone.name}, whose clocks repeat it: ${WRITE_OFFSET}`);
   return local.toMillis();
-}
-
-let checkedZone: string | undefined;
-
-/** Node.js silently uses UTC if it does not know the name, or its letter case. */
-function checkZone(name: string): void {
-  if (name === checkedZone) return;
-  const resolved = (options = {}) => new Intl.DateTimeFormat('en-US', options).resolvedOptions().timeZone;
-  // Node.js 24 names the process's zone by its offset if `TZ` is GMT.
-  const applied = resolved() === '+00:00' ? 'UTC' : resolved();
-  if (ABBREVIATION.test(name) || !IANAZone.isValidZone(name) || resolved({ timeZone: name }) !== applied)
-    throw new Error(`TZ: expected the name of a time zone, such as UTC or Europe/Paris, but found "${name}"`);
-  checkedZone = name;
 }
