@@ -99,6 +99,44 @@ it('prints a table that load restores exactly, whatever its cells begin with', a
   expect(JSON.parse((await run(['get', 'copy', "'=k"])).text)).toEqual(row);
 });
 
+/** The cells that a spreadsheet sees. A quote counts only at the beginning of a cell. */
+function cellsOf(table: string, separator: string): readonly string[] {
+  const cell = new RegExp(`(?:"((?:[^"]|"")*)")?([^${separator}\\r\\n]*)(?:[${separator}\\r\\n]|$)`, 'g');
+  return [...table.slice(1).matchAll(cell)].map(([, quoted = '', rest]) => quoted.replaceAll('""', '"') + rest);
+}
+
+const formulasIn = (table: string): readonly string[] =>
+  [',', ';', '\t', ',;\t']
+    .flatMap((separator) => cellsOf(table, separator))
+    .filter((cell) => /^\s*[=+\-@]/.test(cell) && !/^-\d+$/.test(cell));
+
+it('prints no formula for any separator, and load restores the text', async () => {
+  const parts = ['', ',', ';', '\t', '\n', '\r', ' ', '"', "'", "'\u2060"];
+  const starts = parts.flatMap((first) => parts.map((second) => `a${first}${second}`));
+  const cells = starts.flatMap((start) => [start, `${start}=2+2;b`, `${start}-1`]);
+  const row = { '[;=1': 'x', id: 'k;@a', ...Object.fromEntries(cells.map((cell, i) => [`c${i};+1`, cell])) };
+  await client.put('b', row.id, { json: row });
+  const { text } = await run(['dump', 'b', '--csv']);
+  expect(formulasIn(text)).toEqual([]);
+  expect(await run(['load', 'copy', '--key', 'id'], text)).toMatchObject({ code: 0 });
+  expect(JSON.parse((await run(['get', 'copy', row.id])).text)).toEqual(row);
+});
+
+it('begins no row with a negative number, which the next cells could make a formula', async () => {
+  const rows = [
+    { sum: '-5', note: '1+SUM(A1)', id: 'a' },
+    { sum: '2', note: '1+SUM(A1)', id: '-1' },
+  ];
+  for (const json of rows) await client.put('b', json.id, { json });
+  const { text } = await run(['dump', 'b', '--csv']);
+  expect(text).toBe("\ufeffid,sum,note\n'\u2060-1,2,1+SUM(A1)\na,-5,1+SUM(A1)\n");
+  expect(await run(['load', 'copy', '--key', 'id'], text)).toMatchObject({ code: 0 });
+  for (const row of rows) {
+    const found = await client.get('copy', row.id);
+    expect(found.kind === 'value' && found.json()).toEqual(row);
+  }
+});
+
 it.each([
   [['order'], 'there is no bucket order. Did you mean orders or borders?'],
   [['invoices', '--csv'], 'there is no bucket invoices'],

@@ -4,7 +4,7 @@ import { isJsonObject, parseExact, stringifyExact } from '../../core/text/exact-
 import { typeOfPlain } from '../../features/collections/types/json-form.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import { EXIT } from '../exit-codes.ts';
-import { escapeFormula } from '../load/formula-escape.ts';
+import { escapeFormula, isNegativeNumber } from '../load/formula-escape.ts';
 import { forTerminal, say } from '../terminal.ts';
 import { Spool } from './spool.ts';
 
@@ -61,12 +61,16 @@ export async function dumpTable(
   }
 }
 
-/** The fields of all rows, in the order of their first use. The key comes first, unless a field always holds it. */
+/**
+ * The fields of all rows, in the order of their first use. The key comes first, unless a field always holds it. That
+ * field moves to the front if the first one has negative numbers, which would be escaped there, and so left out of sums.
+ */
 class Columns {
   private readonly positions = new Map<string, number>();
   private bytes = 0;
   /** The fields that hold the key in all rows so far, as in the objects from `load --key`. */
   private keyFields: readonly string[] | undefined;
+  private firstHasNegative = false;
 
   /** Errors: FatalError, if the header gets too long. */
   add([key, fields]: Row): void {
@@ -79,24 +83,29 @@ class Columns {
       throw new FatalError(`the names of the fields take more than ${HEADER_MIB_MAX} MiB: use --prefix, or omit --csv`);
     const holders = fields.filter(([name, cell]) => cell === key && isLoadable(name)).map(([name]) => name);
     this.keyFields = this.keyFields?.filter((name) => holders.includes(name)) ?? holders;
+    this.firstHasNegative ||= fields.some(([name, cell]) => this.positions.get(name) === 0 && isNegativeNumber(cell));
   }
 
   header(): string {
     let keyName = 'key';
     while (this.positions.has(keyName)) keyName = `_${keyName}`;
+    const names = this.arranged(keyName, [...this.positions.keys()]).map(escaped);
     // `load` would take a file that begins with a bracket for JSON.
-    const names = [...this.positions.keys()].map((name) => (/^[[{]/.test(name) ? quoted(name) : escaped(name)));
-    return this.line(keyName, names);
+    return `${names.map((name) => (/^[[{]/.test(name) ? quoted(name) : name)).join(',')}\n`;
   }
 
   lineOf([key, fields]: Row): string {
     const cells = new Array<string>(this.positions.size).fill('');
-    for (const [name, cell] of fields) cells[this.positions.get(name) ?? 0] = escaped(cell);
-    return this.line(escaped(key), cells);
+    for (const [name, cell] of fields) cells[this.positions.get(name) ?? 0] = cell;
+    return `${this.arranged(key, cells).map(escaped).join(',')}\n`;
   }
 
-  private line(key: string, cells: readonly string[]): string {
-    return `${(this.keyFields?.length ? cells : [key, ...cells]).join(',')}\n`;
+  private arranged(key: string, cells: readonly string[]): readonly string[] {
+    const [keyField] = this.keyFields ?? [];
+    if (keyField === undefined) return [key, ...cells];
+    if (!this.firstHasNegative) return cells;
+    const at = this.positions.get(keyField) ?? 0;
+    return [...cells.slice(at, at + 1), ...cells.toSpliced(at, 1)];
   }
 }
 
@@ -134,8 +143,8 @@ function cellOf(value: unknown): string {
 }
 
 /** Also quotes semicolons, which some spreadsheets take for separators, and outer spaces, which would be lost. */
-function escaped(text: string): string {
-  const cell = escapeFormula(text);
+function escaped(text: string, column: number): string {
+  const cell = escapeFormula(text, { beginsRow: column === 0 });
   return /[",;\t\r\n]|^\s|\s$/.test(cell) ? quoted(cell) : cell;
 }
 
