@@ -12,7 +12,7 @@ import type { UrlOptions } from '../remote-command.ts';
 import { forTerminal, LiveLines, print, say } from '../terminal.ts';
 import { bulkClientOf } from './bulk-client.ts';
 import { withPieces } from './dump-pieces.ts';
-import { LINE_END, propertiesAdder } from './dump-properties.ts';
+import { LINE_END, propertiesAdder, propertiesLine } from './dump-properties.ts';
 import { clusterSource, type DumpSource } from './dump-source.ts';
 import { dumpTable, type ListedValues } from './dump-table.ts';
 import { exitCodeOf } from './list-command.ts';
@@ -46,10 +46,8 @@ async function dumpSource(source: DumpSource, bucket: string, options: DumpOptio
   // The system's temporary folder is often small, or in memory.
   const folder = output === undefined ? tmpdir() : dirname(output);
   const onEmpty = async (): Promise<void> => {
-    await source.requireBucket();
-    say(
-      `warning: the dump is empty: ${bucket} has no keys${prefix ? ` that begin with ${JSON.stringify(prefix)}` : ''}`,
-    );
+    if (propertiesLine(await source.properties()) === '') await source.requireBucket();
+    say(`warning: ${bucket} has no keys${prefix ? ` that begin with ${JSON.stringify(prefix)}` : ''}`);
   };
   const dumpTo = (write: Write): Promise<number> =>
     csv
@@ -98,9 +96,8 @@ async function dumpLines(
       // On a terminal it would be mixed with the lines.
       if (!isTerminal) status.show([`dumping ${bucket}: ${rateText(keys, (performance.now() - beganMs) / 1000)}`]);
     }
+    if (keys === 0 && isComplete) await writePage(Buffer.from(propertiesLine(properties)));
     await write(heldBack);
-    if (properties === undefined && keys > 0)
-      say(`warning: the dump lacks the properties of ${bucket}, because the node did not send them: upgrade it`);
   } finally {
     status.show([]);
   }

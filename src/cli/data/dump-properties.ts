@@ -1,8 +1,9 @@
 /**
- * A dump carries its bucket's own properties in the field `bucket` of its lines, since every line is one key.
+ * A dump carries its bucket's own properties in the field `bucket` of its lines.
  *
  * 1. Every line has `conflict` and `ttl`, which decide what becomes of values. So any selection of lines has them.
  * 2. Only the first line has the others. Operators tune those, and two dumps must not then differ in every line.
+ * 3. A dump without keys has one line with only that field.
  */
 import { bufferOf } from '../../core/bytes.ts';
 import type { BucketRecord } from '../../core/cluster/bucket-properties.ts';
@@ -11,11 +12,10 @@ import type { BucketRecord } from '../../core/cluster/bucket-properties.ts';
  * Returns a function that adds the properties to the lines of one dump. Pass it all lines in order, any number of whole
  * ones at a time. The bytes depend on neither the order of the record's fields nor its internal ones.
  */
-export function propertiesAdder(record: BucketRecord = {}): (lines: Uint8Array) => Uint8Array {
-  const { conflict, ttl, r, w, writeR, sloppy, valueBytes, quotaBytes } = record;
-  const ofEach = { conflict: conflict === 'refuse' ? 'linearizable' : conflict, ttl };
-  const end = lineEndWith(ofEach);
-  let nextEnd = lineEndWith({ ...ofEach, r, w, writeR, sloppy, valueBytes, quotaBytes });
+export function propertiesAdder(record: BucketRecord): (lines: Uint8Array) => Uint8Array {
+  const all = dumpedProperties(record);
+  const end = lineEndWith({ conflict: all.conflict, ttl: all.ttl });
+  let nextEnd = lineEndWith(all);
   return (lines) => {
     if (nextEnd === LINE_END) return lines;
     const text = bufferOf(lines)
@@ -26,6 +26,25 @@ export function propertiesAdder(record: BucketRecord = {}): (lines: Uint8Array) 
         return thisEnd;
       });
     return Buffer.from(text, 'latin1');
+  };
+}
+
+/** The line of a dump without keys. Empty if there are no properties either. */
+export function propertiesLine(record: BucketRecord): string {
+  const json = JSON.stringify(dumpedProperties(record));
+  return json === '{}' ? '' : `{"bucket":${json}${LINE_END}`;
+}
+
+function dumpedProperties({ conflict, ttl, r, w, writeR, sloppy, valueBytes, quotaBytes }: BucketRecord) {
+  return {
+    conflict: conflict === 'refuse' ? 'linearizable' : conflict,
+    ttl,
+    r,
+    w,
+    writeR,
+    sloppy,
+    valueBytes,
+    quotaBytes,
   };
 }
 

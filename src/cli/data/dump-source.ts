@@ -8,8 +8,7 @@ import { requireBucket } from './empty-dump.ts';
 
 /** The keys that a dump exports: those of one bucket and prefix, in a running cluster or in its backups. */
 export interface DumpSource {
-  /** Undefined if the node does not send them. */
-  properties(): Promise<BucketRecord | undefined>;
+  properties(): Promise<BucketRecord>;
   /**
    * The lines of a listing with values, without what concerns only later writes to that bucket: ETags and contexts. So
    * two dumps have equal lines for a key that has not changed. The empty context of a linearizable key stays.
@@ -17,14 +16,14 @@ export interface DumpSource {
   pages(): AsyncIterable<Pick<ListedLines, 'lines' | 'count' | 'complete'>>;
   /** The members of a collection that its line only describes. */
   pieces(key: string): AsyncIterable<ReadPiece>;
-  /** Call it if there were no keys. Errors: FatalError (3), if the bucket does not exist. */
+  /** Call it if there were neither keys nor properties. Errors: FatalError (3), if the bucket does not exist. */
   requireBucket(): Promise<void>;
 }
 
 /** Errors of all methods: ClientError. */
 export function clusterSource(client: QuorateClient, bucket: string, prefix: string | undefined): DumpSource {
   return {
-    properties: () => client.bucket(bucket).ownProperties({ prefix }),
+    properties: async () => (await client.bucket(bucket).ownProperties({ prefix })) ?? {},
     async *pages() {
       for await (const page of client.lines(bucket, { prefix, r: 'quorum', values: true, timeoutMs: BULK_TIMEOUT_MS }))
         yield { ...page, lines: withoutTokens(page.lines) };

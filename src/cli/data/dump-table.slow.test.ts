@@ -153,10 +153,10 @@ it.each([
 it.each([
   [['orders', '--prefix', 'x'], 'orders has no keys that begin with "x"'],
   [['configured'], 'configured has no keys'],
-])('warns that the dump of %j is empty', async (args, why) => {
+])('warns that the dump of %j has no keys', async (args, why) => {
   await client.put('orders', 'a', 'v');
   await client.bucket('configured').configure({ ttl: '1h' });
-  const stderr = `quorate: warning: the dump is empty: ${why}\n`;
+  const stderr = `quorate: warning: ${why}\n`;
   expect(await run(['dump', ...args, '--output', join(folder, 'export')])).toEqual({ code: 0, text: '', stderr });
 });
 
@@ -164,10 +164,12 @@ it.each([
   [['order'], 3],
   [['order', '--prefix', 'x'], 3],
   [['orders', '--prefix', 'x'], 0],
+  [['configured', '--csv'], 0],
 ])('if the list of buckets is incomplete, an empty dump of %j exits with %i', async (args, code) => {
   await client.put('orders', 'a', 'v');
+  await client.bucket('configured').configure({ ttl: '1h' });
   vi.spyOn(store.keys, 'listBuckets').mockRejectedValue(new StoreError('not-ready', 'no owner responds'));
-  expect(await run(['dump', ...args])).toMatchObject({ code, text: '' });
+  expect(await run(['dump', ...args])).toMatchObject({ code, text: expect.stringMatching(/^(\ufeffkey\n)?$/) });
 });
 
 it('writes a file that only its owner can read', async () => {

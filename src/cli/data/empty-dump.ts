@@ -1,18 +1,20 @@
-import { ClientError, hasCode } from '../../client/client-error.ts';
+import { ClientError } from '../../client/client-error.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 import { nearestWord } from '../../core/text/nearest-word.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import { allBuckets } from '../admin/buckets-command.ts';
 import { EXIT } from '../exit-codes.ts';
+import { hasKeys } from './has-keys.ts';
 
 const SIMILAR_MAX = 3;
 
 /**
- * Checks that a bucket exists, after a dump has found no keys with this prefix. The cluster reports no mistyped bucket:
- * every name is that of an empty one. Errors: FatalError (3); ClientError.
+ * Checks that a bucket exists, after a dump has found neither properties nor keys with this prefix. The cluster reports
+ * no mistyped bucket: every name is that of an empty one. Errors: FatalError (3); ClientError.
  */
 export async function requireBucket(client: QuorateClient, bucket: string, prefix = ''): Promise<void> {
-  if (prefix !== '' && (await hasKeys(client, bucket))) return;
+  // A token that may read only a prefix names the bucket, so that name is not mistyped.
+  if (prefix !== '' && (await hasKeys(client, bucket)) !== false) return;
   const names = await bucketNames(client);
   if (names === undefined) throw new FatalError(`the bucket ${bucket} has no keys, and may not exist`, EXIT.notFound);
   if (!names.includes(bucket)) throw unknownBucket(bucket, names);
@@ -22,17 +24,6 @@ export function unknownBucket(bucket: string, names: readonly string[]): FatalEr
   const similar = similarNames(bucket, names, SIMILAR_MAX);
   const hint = similar.length === 0 ? '' : `. Did you mean ${similar.join(' or ')}?`;
   return new FatalError(`there is no bucket ${bucket}${hint}`, EXIT.notFound);
-}
-
-/** Also true if the token may read only a prefix: it names the bucket, so that name is not mistyped. */
-async function hasKeys(client: QuorateClient, bucket: string): Promise<boolean> {
-  try {
-    for await (const _ of client.keys(bucket, { r: 'quorum' })) return true;
-    return false;
-  } catch (error) {
-    if (hasCode(error, 'forbidden')) return true;
-    throw error;
-  }
 }
 
 /** Undefined if the list is incomplete, or the token may not read it. */

@@ -49,7 +49,7 @@ export class PieceWrites {
         const { etag } = await (number === 1 ? collection.replace(piece, options) : collection.add(piece, options));
         // A piece that changes nothing makes no new version.
         const version = etag ?? ifMatch;
-        if (ifAbsent && !isLast && version === undefined) throw new Error('the node has sent no ETag: upgrade it');
+        if (ifAbsent && !isLast && version === undefined) throw new Error('the node has sent no ETag');
         if (version !== undefined && this.ifAbsent) this.etags.set(key, version);
       } catch (cause) {
         if (!hasCode(cause, 'precondition-failed')) throw cause;

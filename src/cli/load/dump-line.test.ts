@@ -30,7 +30,7 @@ describe('a line', () => {
 
   it('has the names of its metadata in lower case', () => {
     const line = read({ key: 'a', value: 'v', meta: { userId: 'Ann' } });
-    expect(line?.versions).toEqual([{ value: 'v', meta: { userid: 'Ann' } }]);
+    expect(line).toEqual({ key: 'a', versions: [{ value: 'v', meta: { userid: 'Ann' } }] });
   });
 
   it('can be as simple as a key and a value', () => {
@@ -54,7 +54,10 @@ describe('a line', () => {
   });
 
   it('has a time to live, the time of its end, or neither', () => {
-    const expiryOf = (expiry: object) => read({ key: 'a', value: 'v', ...expiry })?.versions[0];
+    const expiryOf = (expiry: object) => {
+      const line = read({ key: 'a', value: 'v', ...expiry });
+      return line && 'key' in line && line.versions[0];
+    };
     expect(expiryOf({})).toMatchObject({ ttl: undefined, expires: undefined });
     expect(expiryOf({ expires: 'never' })).toMatchObject({ expires: 'never' });
     expect(expiryOf({ expires: '2031-05-01T14:00:00+02:00', ttl: '1h' })).toMatchObject({

@@ -24,6 +24,11 @@ export interface DumpedKey {
   readonly properties?: BucketChanges;
 }
 
+/** The line of a dump without keys. */
+export interface DumpedBucket {
+  readonly properties: BucketChanges;
+}
+
 /** One of the lines of a large collection. */
 export interface DumpedPiece extends Piece, DumpedExpiry {
   /** From 1. */
@@ -71,7 +76,7 @@ const IGNORED_FIELDS = ['dot', 'lastModified', 'context', 'etag'];
  * Undefined for the last line of a listing, and for a blank line. `zone` applies to times that have none. Errors: an
  * Error that says what is malformed.
  */
-export function readDumpLine(line: Uint8Array, zone?: Zone): DumpedKey | undefined {
+export function readDumpLine(line: Uint8Array, zone?: Zone): DumpedKey | DumpedBucket | undefined {
   const text = textOfLine(line);
   if (text === undefined) return undefined;
   const fields = fieldsOf(parse(text));
@@ -82,6 +87,7 @@ export function readDumpLine(line: Uint8Array, zone?: Zone): DumpedKey | undefin
     throw new Error('the saved listing is incomplete');
   }
   const properties = propertiesOf(fields);
+  if ('bucket' in fields && Object.keys(fields).length === 1) return properties && { properties };
   return properties === undefined ? dumpedKeyIn(fields, zone) : { ...dumpedKeyIn(fields, zone), properties };
 }
 

@@ -6,7 +6,7 @@ import type { KeyToWrite } from '../data/key-writer.ts';
 import { EXIT } from '../exit-codes.ts';
 import { say } from '../terminal.ts';
 import { CsvReader } from './csv-reader.ts';
-import { type DumpedKey, FieldError, NoKeyError, readDumpLine, readObject } from './dump-line.ts';
+import { type DumpedBucket, type DumpedKey, FieldError, NoKeyError, readDumpLine, readObject } from './dump-line.ts';
 import type { TextReader } from './file-decoder.ts';
 import { unescapeFormula } from './formula-escape.ts';
 import { JsonReader } from './json-reader.ts';
@@ -34,7 +34,7 @@ export class KeyReader {
   /** `seen` counts the keys, to find duplicates. */
   constructor(
     private readonly options: ReadOptions,
-    private readonly take: (key: KeyToWrite) => void,
+    private readonly take: (line: KeyToWrite | DumpedBucket) => void,
     private readonly failed: (name: string, error: unknown) => void,
     private readonly seen: KeyCount,
   ) {}
@@ -83,12 +83,12 @@ export class KeyReader {
     };
   }
 
-  private add(name: string, bytes: number, read: () => DumpedKey | undefined): void {
+  private add(name: string, bytes: number, read: () => DumpedKey | DumpedBucket | undefined): void {
     try {
       const found = read();
       if (found === undefined) return;
       // In a dump, the last line of a key wins. In other files, a duplicate key more likely means the wrong column.
-      if (this.options.key !== undefined && !this.seen.add(found.key))
+      if (this.options.key !== undefined && 'key' in found && !this.seen.add(found.key))
         throw new Error(`duplicate key ${JSON.stringify(found.key)}: the first one is kept`);
       this.count++;
       this.take({ name, bytes, ...found });

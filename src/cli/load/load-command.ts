@@ -13,6 +13,7 @@ import { countOf, progressText, rateText, readableCount } from '../progress.ts';
 import type { UrlOptions } from '../remote-command.ts';
 import { LiveLines, print } from '../terminal.ts';
 import { decompressed } from './decompressed.ts';
+import type { DumpedBucket } from './dump-line.ts';
 import { withoutExpired } from './expired-values.ts';
 import { FileDecoder } from './file-decoder.ts';
 import { KeyReader } from './key-reader.ts';
@@ -73,11 +74,12 @@ async function loadAll(
   const beganMs = performance.now();
   /** By key: if a key occurs on several lines, the last one wins. With `ifAbsent`, and for pieces and expired lines, by line. */
   const keys = new Map<string | KeyToWrite, KeyToWrite>();
-  const take = (key: KeyToWrite): void => {
-    target.note(key);
-    const replaces = key.piece === undefined && !options.ifAbsent && withoutExpired(key) !== undefined;
-    if (replaces) keys.delete(key.key);
-    keys.set(replaces ? key.key : key, key);
+  const take = (line: KeyToWrite | DumpedBucket): void => {
+    target.note(line);
+    if (!('key' in line)) return;
+    const replaces = line.piece === undefined && !options.ifAbsent && withoutExpired(line) !== undefined;
+    if (replaces) keys.delete(line.key);
+    keys.set(replaces ? line.key : line, line);
   };
   const writeTaken = async (): Promise<void> => {
     await target.prepare();

@@ -100,6 +100,7 @@ it('says that pieces need a linearizable bucket, and that a listing has none', a
   expect(code).toBe(1);
   expect(stderr.trim().split('\n')).toEqual([
     expect.stringMatching(/line 3: .*use `quorate dump`/),
+    expect.stringContaining('conflict=linearizable: it has conflict=siblings'),
     expect.stringMatching(/line 1: .*\{"conflict":"linearizable"\}/),
   ]);
 });

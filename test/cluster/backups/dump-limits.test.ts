@@ -29,7 +29,7 @@ async function expectRoundTrip(bucket: string): Promise<void> {
   expect(original).not.toBe('');
   for (const [copy = '', ...options] of [['copy'], ['copy'], ['missing', '--if-absent']]) {
     const { code, stderr } = await run(['load', `${bucket}-${copy}`, ...options], stdout);
-    expect({ code, stderr: stderr.replace(/.* now has the properties .*\n/, '') }).toEqual({ code: 0, stderr: '' });
+    expect({ code, stderr: stderr.replace(/.* now has these properties .*\n/, '') }).toEqual({ code: 0, stderr: '' });
     // A diff of megabytes would take minutes.
     expect((await contentsOf(`${bucket}-${copy}`)) === original).toBe(true);
   }

@@ -174,7 +174,9 @@ async function writeThrough(bucket: string, lines: readonly object[], { lostResp
   await once(proxy.listen(0, '127.0.0.1'), 'listening');
   const proxied = new QuorateClient([`127.0.0.1:${(proxy.address() as AddressInfo).port}`], { ringAware: false });
   const writer = await KeyWriter.of(proxied, bucket, { ifAbsent: true });
-  const keys = lines.flatMap((line) => readDumpLine(Buffer.from(JSON.stringify(line))) ?? []);
+  const keys = lines
+    .flatMap((line) => readDumpLine(Buffer.from(JSON.stringify(line))) ?? [])
+    .filter((line) => 'key' in line);
   await writer.write(keys.map((key) => ({ ...key, name: key.key, bytes: 1 })));
   await writer.end();
   return { written: writer.written, leftAlone: writer.leftAlone, errors: writer.errors.count };

@@ -1,4 +1,4 @@
-/** `quorate load` gives a new bucket the properties of the dump. Real processes. */
+/** `quorate load` gives an empty bucket the properties of the dump. Real processes. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
@@ -25,6 +25,7 @@ const stateOf = async (bucket: string) => [
 
 const LINEARIZABLE = '{"key":"a","value":"1","bucket":{"conflict":"linearizable"}}\n';
 const EXPIRING = '{"key":"a","value":"1","bucket":{"ttl":"1h"}}\n';
+const LWW = '{"key":"a","value":"1","bucket":{"conflict":"lww"}}\n';
 const WITHOUT_FIELD = '{"key":"a","context":"","siblings":[{"value":"1"}]}\n';
 const PIECE = '{"key":"a","piece":1,"last":true,"contentType":"application/vnd.quorate.list+json","json":["1"]}\n';
 
@@ -44,7 +45,7 @@ it.each([
   ['field', LINEARIZABLE],
   ['context', WITHOUT_FIELD],
   ['piece', PIECE],
-  ['later-line', EXPIRING + LINEARIZABLE],
+  ['later-line', LWW + LINEARIZABLE],
 ])('recognises a linearizable dump by its %s', async (name, dump) => {
   expect(await run(['load', `props-${name}`], dump)).toMatchObject({ code: 0 });
   expect(await stateOf(`props-${name}`)).toEqual([{ conflict: 'refuse' }, ['a']]);
@@ -54,25 +55,67 @@ it.each([
   expect(await stateOf(`props-used-${name}`)).toEqual([{}, ['other']]);
 });
 
-it('converts a linearizable dump only if the bucket has a `conflict`', async () => {
-  await client.bucket('props-converted').configure({ r: 1 });
-  expect(await run(['load', 'props-converted'], LINEARIZABLE)).toMatchObject({ code: 1 });
-  expect(await stateOf('props-converted')).toEqual([{ r: 1 }, []]);
-  await client.bucket('props-converted').configure({ conflict: 'siblings' });
-  expect(await run(['load', 'props-converted'], LINEARIZABLE)).toMatchObject({ code: 0, stderr: '' });
-  expect(await stateOf('props-converted')).toEqual([{ r: 1, conflict: 'siblings' }, ['a']]);
+it('copies the properties of a bucket without keys', async () => {
+  const properties = { conflict: 'refuse', ttl: '1h', w: 'all' } as const;
+  await client.bucket('props-empty').configure(properties);
+  const { code, stdout } = await run(['dump', 'props-empty']);
+  expect([code, String(stdout)]).toEqual([0, '{"bucket":{"conflict":"linearizable","ttl":"1h","w":"all"}}\n']);
+  const loaded = await run(['load', 'props-empty-copy'], String(stdout));
+  expect([loaded.code, String(loaded.stdout)]).toEqual([0, 'props-empty-copy: 0 keys loaded\n']);
+  expect(await stateOf('props-empty-copy')).toEqual([properties, []]);
 });
 
-it('gives no properties to a bucket that has keys', async () => {
-  await client.put('props-kept', 'other', '1');
-  const stderr = expect.stringMatching(/warning: .*"ttl":"1h".*it has keys/);
-  expect(await run(['load', 'props-kept'], EXPIRING)).toMatchObject({ code: 0, stderr });
-  expect(await stateOf('props-kept')).toEqual([{}, ['a', 'other']]);
+it('sets the properties that an empty bucket lacks, and names those that it has set otherwise', async () => {
+  await client.bucket('props-partly').configure({ r: 1, w: 'all' });
+  const dump = '{"key":"a","value":"1","bucket":{"conflict":"linearizable","ttl":"1h","r":2,"w":"all"}}';
+  const { code, stderr } = await run(['load', 'props-partly'], dump);
+  expect([code, stderr.trimEnd().split('\n')]).toEqual([
+    0,
+    [
+      'quorate: props-partly now has these properties of the dump: {"conflict":"linearizable","ttl":"1h"}',
+      `quorate: warning: props-partly does not get the dump's r=2: it has r=1`,
+    ],
+  ]);
+  expect(await stateOf('props-partly')).toEqual([{ conflict: 'refuse', ttl: '1h', r: 1, w: 'all' }, ['a']]);
+});
+
+it('finds properties in any line, and names those of joined dumps that differ', async () => {
+  const dump = `${EXPIRING}{"key":"b","value":"1","bucket":{"ttl":"2h","w":"all"}}\n`;
+  const stderr = expect.stringContaining("does not get the dump's ttl=2h: it has ttl=1h");
+  expect(await run(['load', 'props-joined'], dump)).toMatchObject({ code: 0, stderr });
+  expect(await stateOf('props-joined')).toEqual([{ ttl: '1h', w: 'all' }, ['a', 'b']]);
+});
+
+it('converts a linearizable dump if the bucket has a `conflict`', async () => {
+  await client.bucket('props-converted').configure({ conflict: 'siblings' });
+  const stderr = expect.stringContaining('conflict=linearizable: it has conflict=siblings');
+  expect(await run(['load', 'props-converted'], LINEARIZABLE)).toMatchObject({ code: 0, stderr });
+  expect(await stateOf('props-converted')).toEqual([{ conflict: 'siblings' }, ['a']]);
+});
+
+it.each([
+  ['props-kept', {}],
+  ['props-kept-own', { w: 'all' }],
+] as const)('gives no properties to %s, which has keys, and names them', async (bucket, own) => {
+  await client.bucket(bucket).configure(own);
+  await client.put(bucket, 'other', '1');
+  const stderr = `quorate: warning: ${bucket} does not get the dump's ttl=1h: it has keys\n`;
+  expect(await run(['load', bucket], EXPIRING)).toMatchObject({ code: 0, stderr });
+  expect(await stateOf(bucket)).toEqual([own, ['a', 'other']]);
 });
 
 it.each(['{"w":9}', '{"tll":"1h"}', '"name"'])('stores nothing with the properties %s', async (properties) => {
   const { code } = await run(['load', 'props-invalid'], `{"key":"a","value":"1","bucket":${properties}}`);
   expect([code, await stateOf('props-invalid')]).toEqual([1, [{}, []]]);
+});
+
+it('loads a dump with a quorum that does not fit, once the bucket has its own', async () => {
+  const dump = '{"key":"a","value":"1","bucket":{"conflict":"linearizable","w":9}}';
+  const stderr = expect.stringContaining('set your own values');
+  expect(await run(['load', 'props-smaller'], dump)).toMatchObject({ code: 1, stderr });
+  await client.bucket('props-smaller').configure({ w: 'all' });
+  expect(await run(['load', 'props-smaller'], dump)).toMatchObject({ code: 0 });
+  expect(await stateOf('props-smaller')).toEqual([{ conflict: 'refuse', w: 'all' }, ['a']]);
 });
 
 it('needs no admin right to read the properties, or to load into a bucket that has them', async () => {
@@ -94,7 +137,7 @@ it('needs no admin right to read the properties, or to load into a bucket that h
   const writer = await clientWith('writer', '--write', 'b/a', '--write', 'new');
   const prepare = (bucket: string, properties: BucketChanges) => {
     const target = new TargetBucket(writer, bucket);
-    target.note({ key: 'a', versions: [], properties });
+    target.note({ key: 'a', properties });
     return target.prepare();
   };
   await expect(prepare('b', { conflict: 'linearizable' })).resolves.toBeUndefined();
