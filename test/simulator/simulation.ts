@@ -58,6 +58,7 @@ import { SpecialBuckets } from './workloads/special-buckets.ts';
 import type { Workload } from './workloads/workload.ts';
 import { Faults } from './world/faults.ts';
 import { GONE_MS } from './world/guests.ts';
+import { KnownStates } from './world/known-states.ts';
 import { Machine } from './world/machine.ts';
 import { Moments } from './world/moments.ts';
 import { type Minted, type MintedChange, putIn } from './world/observed-store.ts';
@@ -130,8 +131,7 @@ export class Simulation {
   /** The time by which the nodes go cannot be set back. Where clocks differ much, a single one that jumps can do that, or a node that is cut off. */
   readonly isTimeSteady: boolean;
   /** As the nodes knew them when a client was asked or answered. */
-  private readonly states = new Map<Epoch, ClusterState>();
-  private latestState: ClusterState | undefined;
+  private readonly states = new KnownStates();
 
   constructor(
     readonly plan: Plan,
@@ -250,24 +250,17 @@ export class Simulation {
   /** The latest that any node has known, once the cluster was created. */
   get clusterState(): ClusterState | undefined {
     this.noteStates();
-    return this.latestState;
+    return this.states.latest;
   }
 
   noteStates(): void {
-    for (const { node } of this.machines) {
-      const state = node?.membership.view?.state;
-      if (node === undefined || state === undefined) continue;
-      // A view keeps its epoch when it takes the properties of a later one from a peer.
-      const hasLaterProperties = node.membership.properties.epoch > state.epoch;
-      if (!hasLaterProperties || !this.states.has(state.epoch)) this.states.set(state.epoch, state);
-      if (state.epoch > (this.latestState?.epoch ?? 0)) this.latestState = state;
-    }
+    this.states.note(this.machines, this.tally);
   }
 
   /** Undefined if the epoch was over before anybody looked. */
   stateAt(epoch: Epoch): ClusterState | undefined {
     this.noteStates();
-    return this.states.get(epoch);
+    return this.states.byEpoch.get(epoch);
   }
 
   /** Whether reads ask the node for the partition. */

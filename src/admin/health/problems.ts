@@ -5,6 +5,7 @@
 
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import { byEntry } from '../../core/cluster/processes.ts';
+import { withChanges } from '../../core/cluster/staged-changes.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { formatList } from '../../core/lists.ts';
 import { readableDuration } from '../../core/text/readable-duration.ts';
@@ -78,6 +79,14 @@ const REPLACE_EACH = 'Replace each one that is lost for good: `quorate replace -
 const ifLost = (id: NodeId, { canReplace }: JudgedMember): string =>
   canReplace ? `If it is lost for good, replace it: \`quorate replace --dead ${id} --with ID\`` : WITHOUT_MAJORITY;
 
+/** A sentence on undoing the join of those that are still joining. Empty if there are none, or `n` needs them. */
+function orLeave(ids: readonly NodeId[], hasMajority: boolean, view: MembershipView): string {
+  const joining = ids.filter((id) => view.member(id)?.state === 'joining');
+  const changes = joining.map((id) => ({ kind: 'leave', id }) as const);
+  if (!hasMajority || joining.length === 0 || typeof withChanges(view.state, changes) === 'string') return '';
+  return `Or undo the join: ${formatList([...joining.map((id) => `\`quorate leave ${id}\``), '`quorate apply`'])}. `;
+}
+
 const seemsStopped = ({ seen, misconfiguration }: JudgedMember): boolean =>
   seen === 'down' && misconfiguration === undefined;
 
@@ -119,7 +128,7 @@ const MEMBERS: ProblemKinds<JudgedMember> = {
     action: (id, one, view) =>
       isOneOfSeveral(id, view)
         ? `See the log of its machine, which restarts ${id} after a crash. If ${id} was drained and stopped, restart \`quorate start\` there. If \`processes\` was lowered, raise it again until \`quorate leave ${id}\` has finished`
-        : `Start ${id} again, even if its data is lost. ${ifLost(id, one)}`,
+        : `Start ${id} again, even if its data is lost. ${orLeave([id], one.canReplace, view)}${ifLost(id, one)}`,
   },
   'lost-folder': {
     applies: ({ hasLostFolder }) => hasLostFolder,
@@ -292,7 +301,7 @@ export function memberProblems(context: HealthContext, view: MembershipView): re
   const down = others.filter((one) => isUnreachable(one) && hasServed(one) && !isOneOfSeveral(one.member.id, view));
   const together = down.length > 1 ? down : [];
   return [
-    ...outages.map((outage) => outageProblem(outage, canReplace)),
+    ...outages.map((outage) => outageProblem(outage, canReplace, view)),
     ...(together.length > 0 ? [unreachableProblem(together, canReplace, view)] : []),
     ...others
       .filter((one) => !together.includes(one))
@@ -332,17 +341,17 @@ function unreachableProblem(down: readonly SeenMember[], canReplace: boolean, vi
     ids,
     problem: `${formatList(ids)} are unreachable`,
     effect: (requests) => withTransfers(requests, ids, view),
-    action: `Start them again, or repair the link to them. ${canReplace ? REPLACE_EACH : WITHOUT_MAJORITY}`,
+    action: `Start them again, or repair the link to them. ${orLeave(ids, canReplace, view)}${canReplace ? REPLACE_EACH : WITHOUT_MAJORITY}`,
   };
 }
 
-function outageProblem({ name, nodes, members }: Outage, canReplace: boolean): Problem {
+function outageProblem({ name, nodes, members }: Outage, canReplace: boolean, view: MembershipView): Problem {
   const replace = 'Replace the nodes only if they are lost for good';
   return {
     ids: nodes,
     problem: `${name} cannot be reached (${members})`,
     effect: (requests) => requests,
-    action: `Repair the link, or start the nodes there. Waiting loses no data: both sides catch up afterwards. ${canReplace ? replace : WITHOUT_MAJORITY}`,
+    action: `Repair the link, or start the nodes there. Waiting loses no data: both sides catch up afterwards. ${orLeave(nodes, canReplace, view)}${canReplace ? replace : WITHOUT_MAJORITY}`,
   };
 }
 

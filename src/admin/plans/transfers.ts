@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import type { ClusterState, Member, PartitionOwners } from '../../core/cluster/cluster-state.ts';
+import { lacksMajority, standbysOf } from '../../core/cluster/ownership-change.ts';
 import { type MemberNumber, type NodeId, nodeId, type Partition, partition as partitionAt } from '../../core/ids.ts';
 import type { Store } from '../../platform/contracts/ports.ts';
 import { pack, unpackAs } from '../../platform/encoding/message-pack.ts';
@@ -137,9 +138,6 @@ export function transfersOf(
 ): readonly Transfer[] {
   const ids = new Map(state.members.map(({ number, id }) => [number, id]));
   const named = (members: readonly MemberNumber[]): readonly NodeId[] => members.flatMap((one) => ids.get(one) ?? []);
-  const absent = state.members
-    .filter(({ state, grant: incarnation }) => state === 'joining' && incarnation === 0)
-    .map(({ id }) => id);
   const lost = state.members.filter((member) => member.state === 'down').map(({ number }) => number);
   return state.ownership.flatMap((owners, index) => {
     const partition = partitionAt(index);
@@ -148,17 +146,57 @@ export function transfersOf(
     const wanted = owners.change === undefined ? state.target?.ownership[index] : undefined;
     return [
       ...copying(owners, lost, named, idle, reports),
-      ...named(without(wanted ?? [], owners.owners)).map((to) => ({
-        ...idle,
-        to,
-        waitsFor: absent.includes(to) ? `${to} to start` : 'other transfers to finish',
-      })),
+      ...(wanted === undefined ? [] : waiting(state, owners, wanted, named, idle, reports)),
       ...named(owners.former ?? []).map((from) => {
         return { ...idle, from, bytes: 0, waitsFor: `${from}, which drops its copy once the owners have all of it` };
       }),
     ];
   });
 }
+
+/** The ownership change that has yet to begin, or is suspended. */
+function waiting(
+  state: ClusterState,
+  partition: PartitionOwners,
+  wanted: readonly MemberNumber[],
+  named: (members: readonly MemberNumber[]) => readonly NodeId[],
+  idle: Transfer,
+  reports: NodeReports,
+): readonly Transfer[] {
+  const { owners, suspended } = partition;
+  const obstacle = (): string | undefined => {
+    if (lacksMajority(state, wanted))
+      return `${nodesText(named(state.unreachable?.filter((member) => wanted.includes(member)) ?? []))} to return`;
+    if (suspended === undefined) return undefined;
+    const late = without(standbysOf(partition), suspended.done);
+    const lost = state.members.filter((member) => member.state === 'down').map(({ number }) => number);
+    return confirmationOf(named(late), named(without([...owners, ...late], lost)), reports);
+  };
+  const waitsFor = obstacle();
+  const [fetching, leaving] = [named(without(wanted, owners)), named(without(owners, wanted))];
+  if (fetching.length === 0)
+    return waitsFor === undefined || leaving[0] === undefined
+      ? []
+      : [{ ...idle, from: leaving[0], bytes: 0, waitsFor }];
+  const isAbsent = (id: NodeId): boolean =>
+    state.members.some((member) => member.id === id && member.state === 'joining' && member.grant === 0);
+  return fetching.map((to) => ({
+    ...idle,
+    to,
+    waitsFor: isAbsent(to) ? `${to} to start` : (waitsFor ?? 'other transfers to finish'),
+  }));
+}
+
+/** A node confirms the change only once it has heard from all `involved` ones. So a silent one is named as the cause. */
+function confirmationOf(late: readonly NodeId[], involved: readonly NodeId[], reports: NodeReports): string {
+  const silent = involved.filter((id) => !reports.has(id));
+  return silent.length === 0
+    ? `${nodesText(late)} to confirm the change`
+    : `${nodesText(silent)}, which does not answer`;
+}
+
+/** Many nodes are only counted: `quorate status` groups transfers by this text, which would differ for each partition. */
+const nodesText = (ids: readonly NodeId[]): string => (ids.length > NAMED_MAX ? `${ids.length} nodes` : ids.join(', '));
 
 /** The ownership change in progress. If no replica has to be fetched, it still has one entry until it is complete. */
 function copying(
@@ -175,12 +213,8 @@ function copying(
   const previous = isCopied ? others : owners;
   const needed = isCopied ? [...new Set([...owners, ...others])] : others;
   const late = named(without(needed, [...done, ...lost]).toSorted((a, b) => a - b));
-  // An owner confirms the change only once it has heard from all others. So a silent one is named as the cause.
   const open = without([...new Set([...owners, ...others])], [...done, ...lost]);
-  const silent = named(open).filter((id) => !reports.has(id));
-  const [whom, why] = silent.length === 0 ? [late, ' to confirm the change'] : [silent, ', which does not answer'];
-  // Many nodes are only counted: `quorate status` groups transfers by this text, which would differ for each partition.
-  const rest = late.length === 0 ? null : `${whom.length > NAMED_MAX ? `${whom.length} nodes` : whom.join(', ')}${why}`;
+  const rest = late.length === 0 ? null : confirmationOf(late, named(open), reports);
   const fetching = without(next, previous);
   if (fetching.length === 0)
     return [{ ...idle, from: named(without(previous, next))[0] ?? null, bytes: 0, waitsFor: rest }];

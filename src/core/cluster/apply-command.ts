@@ -88,6 +88,8 @@ export function applyCommand(state: ClusterState | undefined, command: Command, 
       return reconfigure(state, command);
     case 'introduce':
       return introduce(state, command);
+    case 'unreachable':
+      return done(advanceOwnership({ ...state, unreachable: command.members }));
     default:
       return once(state, command);
   }

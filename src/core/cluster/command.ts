@@ -32,6 +32,7 @@ export type Command =
   | DiscardCommand
   | ApplyCommand
   | StepCommand
+  | UnreachableCommand
   | AccessCommand
   | LocateCommand
   | AnnounceCommand;
@@ -214,4 +215,10 @@ export interface StepCommand {
   readonly partitions: readonly (readonly [Partition, Epoch])[];
   /** Whether a leaving member holds nothing any more, and is not needed. */
   readonly hasLeft: boolean;
+}
+
+/** Replaces the list of unreachable members (rule joint-steps-back). The leader proposes it, only with folder format 10. */
+export interface UnreachableCommand {
+  readonly kind: 'unreachable';
+  readonly members: readonly MemberNumber[];
 }

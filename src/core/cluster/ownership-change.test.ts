@@ -1,6 +1,6 @@
-import { expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { createCommand, History, incarnationCommand, n1 } from '../../../test/support/cluster-states.ts';
-import { type MemberNumber, memberNumber, nodeId } from '../ids.ts';
+import { epoch, type MemberNumber, memberNumber, nodeId, partition } from '../ids.ts';
 
 const n4 = nodeId('n4');
 const next = [1, 2, 4].map(memberNumber);
@@ -38,3 +38,98 @@ it.each([
     expect(history.present.ownership.filter(({ change }) => change !== undefined)).toHaveLength(most);
   },
 );
+
+describe('a partition that moves from members 1, 2 and 3 to 1, 4 and 5 (joint-steps-back)', () => {
+  const numbers = (...members: readonly number[]) => members.map(memberNumber);
+  const [old, wanted] = [numbers(1, 2, 3), numbers(1, 4, 5)];
+  let history: History;
+  let sequence = 0;
+  const origin = (member: number) => ({ member: nodeId(`n${member}`), start: 'a', sequence: ++sequence });
+  const current = () => history.present.ownership[0];
+  const report = (...members: readonly number[]) =>
+    history.apply({ kind: 'unreachable', members: numbers(...members) });
+  const moveTo = (owners: readonly MemberNumber[]) =>
+    history.apply({ kind: 'apply', origin: origin(1), epoch: history.present.epoch, ownership: [owners] });
+  const step = (members: readonly number[], since = current()?.since ?? epoch(0)) => {
+    for (const member of members)
+      history.apply({ kind: 'step', origin: origin(member), partitions: [[partition(0), since]], hasLeft: false });
+  };
+
+  beforeEach(() => {
+    const members = numbers(1, 2, 3, 4, 5).map((number) => ({
+      ...{ id: nodeId(`n${number}`), number, zone: 'z', weight: 1 },
+      ...{ host: 'localhost', http: 8081, rpc: 9081 },
+    }));
+    const starts = members.map(({ id }) => incarnationCommand('a', [], { member: id, store: id }));
+    history = new History(createCommand({ members, ownership: [old] }), ...starts);
+  });
+
+  it('stays joint, in the same epoch, while most of its next owners are reachable', () => {
+    moveTo(wanted);
+    const before = history.present;
+    report(2, 4);
+    expect(history.present).toEqual({ ...before, unreachable: [2, 4] });
+  });
+
+  it.each([[[4, 5]], [[1, 4]]])('steps back, in a new epoch, without members %j', (members) => {
+    moveTo(wanted);
+    const since = history.present.epoch + 1;
+    report(...members);
+    expect(history.present.epoch).toBe(since);
+    expect(current()).toEqual({ owners: old, since, suspended: { next: wanted, done: [] } });
+  });
+
+  it('does not become joint until a majority of them is back', () => {
+    report(4, 5);
+    moveTo(wanted);
+    expect(current()).toEqual({ owners: old, since: 1 });
+    report(5);
+    expect(current()?.change?.stage).toBe('joint');
+  });
+
+  it('goes on once its standbys are back and have handed over, and counts no step from before', () => {
+    moveTo(wanted);
+    const first = current()?.since;
+    step([1, 4]);
+    report(4, 5);
+    report();
+    step([4]);
+    step([5], first);
+    expect(current()?.suspended).toEqual({ next: wanted, done: [4] });
+    step([5]);
+    step([1, 4, 5], first);
+    const change = { stage: 'joint', others: wanted, done: [] };
+    expect(current()).toEqual({ owners: old, since: history.present.epoch, change });
+  });
+
+  it('stays suspended if its standbys have handed over, but are unreachable again', () => {
+    moveTo(wanted);
+    report(4, 5);
+    step([4, 5]);
+    expect(current()?.suspended).toEqual({ next: wanted, done: [4, 5] });
+  });
+
+  it('waits for a new handover from a standby whose folder was replaced', () => {
+    moveTo(wanted);
+    report(4, 5);
+    step([4]);
+    history.apply({ kind: 'readmit', member: nodeId('n4'), replaces: 'n4', store: 'a copy' });
+    expect(current()?.suspended?.done).toEqual([]);
+  });
+
+  it('makes its standbys former owners if the move is cancelled', () => {
+    moveTo(wanted);
+    report(4, 5);
+    moveTo(old);
+    expect(current()).toEqual({ owners: old, since: history.present.epoch, former: [4, 5] });
+  });
+
+  it('never steps back once it has switched', () => {
+    moveTo(wanted);
+    step([1, 4, 5]);
+    const switched = current();
+    expect(switched?.change?.stage).toBe('switched');
+    report(4, 5);
+    expect(current()).toEqual(switched);
+  });
+});

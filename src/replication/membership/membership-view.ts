@@ -1,5 +1,6 @@
 import type { ClusterState, Member } from '../../core/cluster/cluster-state.ts';
 import { locationOf } from '../../core/cluster/member-location.ts';
+import { holdersOf } from '../../core/cluster/ownership-change.ts';
 import {
   type Epoch,
   type MemberNumber,
@@ -73,11 +74,11 @@ export class MembershipView {
     return otherSide.length === 0 ? readers : [...new Set([...readers, ...otherSide])];
   }
 
-  /** All owners, and former ones that still have a replica. */
+  /** All owners, and the standbys and former owners that still have a replica. */
   holdersOf(partition: Partition): readonly Member[] {
-    const former = this.state.ownership[partition]?.former ?? [];
-    const owners = this.allOwnersOf(partition);
-    return former.length === 0 ? owners : [...owners, ...former.map((number) => this.withNumber(number))];
+    const entry = this.state.ownership[partition];
+    if (entry?.former === undefined && entry?.suspended === undefined) return this.allOwnersOf(partition);
+    return holdersOf(entry).map((number) => this.withNumber(number));
   }
 
   preferenceOf(partition: Partition): PreferenceList {

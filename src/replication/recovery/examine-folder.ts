@@ -136,7 +136,7 @@ function removeObject({ store, replicas }: FolderDeps, partition: Partition, { k
 function* dropStrayWrites(deps: FolderDeps, view: MembershipView): Steps {
   const { self, store, hints, catchUp, logger } = deps;
   const retirements: readonly Retirement[] = [...view.state.retirements.values()];
-  for (const partition of view.partitionsOf(self)) {
+  for (const partition of view.partitionsHeldBy(self)) {
     if (!mayHaveStrays(store.causalClock(partition), partition, retirements)) continue;
     logger.warn(
       { partition },

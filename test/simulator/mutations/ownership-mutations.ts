@@ -2,6 +2,9 @@ import type { Mutation } from './mutation.ts';
 
 const LATE = 'partitions change their owners again and again, and not everybody hears of it in time';
 const STAND_INS = 'partitions change their owners again and again, and some are cut off and write for others';
+const STEPS_BACK = 'joint partitions lose most of their next owners, step back, and go on';
+const STAGES_TEST = 'src/core/cluster/ownership-change.test.ts';
+const SUSPENDED_TEST = 'test/integration/repair/suspended-moves.test.ts';
 
 const LOSSES = [
   'quorums',
@@ -64,6 +67,49 @@ export const OWNERSHIP_MUTATIONS: readonly Mutation[] = [
     checkers: LOSSES,
     seedsMax: 1,
     scenario: LATE,
+  },
+  {
+    name: 'a move goes on in the epoch in which it was suspended',
+    rule: 'joint-steps-back',
+    file: 'core/cluster/ownership-change.js',
+    find: 'return joint(partition, suspended.next, since);',
+    replace: 'return joint(partition, suspended.next, partition.since);',
+    test: STAGES_TEST,
+  },
+  {
+    name: 'a suspended partition switches as soon as its next owners are back',
+    rule: 'joint-steps-back',
+    file: 'core/cluster/ownership-change.js',
+    find: 'return joint(partition, suspended.next, since);',
+    replace:
+      "return { owners: suspended.next, since, change: { stage: 'switched', others: partition.owners, done: [] } };",
+    checkers: LOSSES,
+    seedsMax: 1,
+    scenario: STEPS_BACK,
+  },
+  {
+    name: 'a switched partition steps back',
+    rule: 'joint-steps-back',
+    file: 'core/cluster/ownership-change.js',
+    find: "if (change?.stage !== 'joint')\n",
+    replace: 'if (change === undefined)\n',
+    test: STAGES_TEST,
+  },
+  {
+    name: 'a new leader takes unreachable members for reachable',
+    rule: 'joint-steps-back',
+    file: 'replication/membership/raft-group/leadership.js',
+    find: 'before.includes(number) ? !recentlyActive : silentTicks >= UNREACHABLE_TICKS',
+    replace: 'silentTicks >= UNREACHABLE_TICKS',
+    test: SUSPENDED_TEST,
+  },
+  {
+    name: 'promises are no longer in doubt although a standby may have accepted a version',
+    rule: 'acceptor-recovery',
+    file: 'features/linearizable/proposer/promise-resolver.js',
+    find: ' && hasOnlyOwners',
+    replace: '',
+    test: SUSPENDED_TEST,
   },
   {
     name: 'a new owner forgets what it has written as a fallback',

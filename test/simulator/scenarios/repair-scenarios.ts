@@ -227,6 +227,29 @@ function amongStandIns(): Plan {
   );
 }
 
+/**
+ * Soon after partitions have become joint, two nodes are cut off from the others, and so stay in that stage while the
+ * others step back. Each key is written once, and read when the two have just returned.
+ */
+function steppingBack(): Plan {
+  const keys = 150;
+  const operations = rounds(2, 2 * MOVE_MS, (atMs, round) => [
+    ...requests(atMs, atMs + 6000, 40, (i) => ({ kind: 'put', node: i % NODES, key: round * keys + i })),
+    ...requests(atMs + 6000, atMs + 12_000, 10, (i) => ({
+      kind: 'get',
+      node: i % NODES,
+      key: round * keys + ((i * 7) % keys),
+    })),
+  ]).map((one) => ({ ...one, context: 'none' as const, timeoutMs: 300, sloppy: false }));
+  const faults = rounds<Fault>(2, 2 * MOVE_MS, (atMs, i) => {
+    const some = [2 * i + 1, 2 * i + 2];
+    return [{ kind: 'move', atMs, node: 0, draw: i, n: undefined }, cutOff(atMs + 300, 5700, some, without(some))];
+  });
+  const { shape, ...rest } = onSix(plan(35, 1000 + 4 * MOVE_MS, operations, faults));
+  // Hints would mend what a next owner has missed.
+  return { ...rest, shape: { ...shape, hintBytes: 0 } };
+}
+
 /** One node after the other is down, and there is one copy fewer each time. */
 function fewerCopies(): Plan {
   const operations = requests(0, 20_000, 20, (i) => ({ kind: i % 2 === 0 ? 'put' : 'get', node: i % NODES }));
@@ -238,6 +261,7 @@ export const OWNERSHIP_SCENARIOS: Scenarios = [
   ['a node is lost, and there are to be fewer copies', fewerCopies()],
   ['partitions change their owners again and again, and not everybody hears of it in time', unheard()],
   ['partitions change their owners again and again, and some are cut off and write for others', amongStandIns()],
+  ['joint partitions lose most of their next owners, step back, and go on', steppingBack()],
 ];
 
 /** Two owners reach the metadata leader, but not each other, and there is no room for hints. */

@@ -6,7 +6,7 @@ export function describeMoves(machines: readonly Machine[]): string {
   const left = machines.map(({ id, node }) => {
     const { ownership = [], target } = node?.membership.view?.state ?? {};
     const moving = ownership.flatMap((partition, index) =>
-      partition.change === undefined && partition.former === undefined ? [] : [{ index, ...partition }],
+      (partition.change ?? partition.suspended ?? partition.former) === undefined ? [] : [{ index, ...partition }],
     );
     return { id, moving, target };
   });

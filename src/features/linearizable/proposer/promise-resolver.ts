@@ -105,7 +105,9 @@ class AcceptorRecovery {
     if (![...view.state.buckets.values()].some(({ conflict }) => conflict === 'refuse')) return;
     const { self, hlc, servingState } = this.deps;
     for (const [partition, inDoubtUntil] of this.promises.partitionsInDoubt()) {
-      const isStable = view.owns(self, partition) && view.transitionOwnersOf(partition).length === 0;
+      // A standby or a former owner may have accepted a version that it has yet to hand over.
+      const hasOnlyOwners = view.holdersOf(partition).length === view.servingOwnersOf(partition).length;
+      const isStable = view.owns(self, partition) && view.transitionOwnersOf(partition).length === 0 && hasOnlyOwners;
       if (!isStable || servingState.actorOf(partition) === undefined) continue;
       // A floor in the future must wait: the others would reject all ballots until their clocks have passed it.
       if (hlc.isAhead) hlc.advanceTo(inDoubtUntil);

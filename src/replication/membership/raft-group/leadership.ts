@@ -1,7 +1,7 @@
-import type { ClusterState } from '../../../core/cluster/cluster-state.ts';
+import type { ClusterState, Member } from '../../../core/cluster/cluster-state.ts';
 import type { Command } from '../../../core/cluster/command.ts';
 import { nextConfiguration } from '../../../core/cluster/metadata-configuration.ts';
-import type { NodeId, Term } from '../../../core/ids.ts';
+import type { LogIndex, NodeId, Term } from '../../../core/ids.ts';
 import type { RaftNode } from '../../../core/raft/raft-node.ts';
 import type { RaftId } from '../../../core/raft/types.ts';
 import type { Logger } from '../../../platform/contracts/ports.ts';
@@ -15,22 +15,32 @@ export const ELECTION_TICKS = 12;
  * quick restart. A mistake costs two log entries: the member stays a learner, and keeps its partitions.
  */
 const DEAD_TICKS = 70;
+/**
+ * After 1.5 s it counts as unreachable (rule joint-steps-back). Writes that need it are failing by then, and a mistake
+ * only delays a move by seconds.
+ */
+const UNREACHABLE_TICKS = 15;
+/** The first folder format whose nodes read the report of unreachable members. */
+const FIRST_WITH_STEPS_BACK = 10;
 
 export interface LeadershipDeps {
   readonly logger: Logger;
   readonly creation: () => Command;
   readonly mayLead: (node: NodeId) => boolean;
+  readonly hasFormat: (format: number) => boolean;
 }
 
 /**
  * The duties of the metadata group's leader beside Raft: it proposes the creation of the cluster, and later each change
- * of the voters that the members call for. Before it stops or loses its vote, it transfers the leadership, so that
- * nobody has to wait for an election timeout.
+ * of the voters that the members call for. While owners change, it reports the members that it cannot reach. Before it
+ * stops or loses its vote, it transfers the leadership, so that nobody has to wait for an election timeout.
  */
 export class Leadership {
   private creationTicks = 0;
   /** The term in which this leader tried to transfer the leadership, because it is to lose its vote. */
   private lastTerm: Term | undefined;
+  /** The log entry of this node's latest report of unreachable members. */
+  private report: { readonly term: Term; readonly index: LogIndex } | undefined;
 
   constructor(
     private readonly raft: RaftNode,
@@ -40,11 +50,39 @@ export class Leadership {
 
   /** Call it at each tick while this node leads. `state` is undefined while there is no cluster. */
   lead(state: ClusterState | undefined): void {
-    const { creation, logger } = this.deps;
     if (state === undefined) {
-      if (this.creationTicks++ % ELECTION_TICKS === 0) this.raft.propose(encodeCommand(creation()));
+      if (this.creationTicks++ % ELECTION_TICKS === 0) this.raft.propose(encodeCommand(this.deps.creation()));
       return;
     }
+    this.reportUnreachable(state);
+    this.changeVoters(state);
+  }
+
+  /**
+   * A member stays in the report until it has replied. To a new leader, no member has been silent for long, so it would
+   * otherwise make partitions joint again.
+   */
+  private reportUnreachable({ members, target, staged, unreachable: before = [] }: ClusterState): void {
+    const isChanging = target !== undefined || staged.length > 0;
+    if ((!isChanging && before.length === 0) || !this.deps.hasFormat(FIRST_WITH_STEPS_BACK)) return;
+    const { id: self, term, applied, followers } = this.raft.status();
+    if (this.report?.term === term && this.report.index > applied) return;
+    const isUnreachable = ({ number, raft }: Member): boolean => {
+      if (raft === self) return false;
+      const { recentlyActive = false, silentTicks = 0 } = followers.find(({ id }) => id === raft) ?? {};
+      return before.includes(number) ? !recentlyActive : silentTicks >= UNREACHABLE_TICKS;
+    };
+    const unreachable = isChanging ? members.filter(isUnreachable) : [];
+    const numbers = unreachable.map(({ number }) => number);
+    if (String(numbers) === String(before)) return;
+    const outcome = this.raft.propose(encodeCommand({ kind: 'unreachable', members: numbers }));
+    if (outcome.kind !== 'appended') return;
+    this.report = outcome;
+    this.deps.logger.info({ unreachable: unreachable.map(({ id }) => id) }, 'reporting the unreachable members');
+  }
+
+  private changeVoters(state: ClusterState): void {
+    const { logger } = this.deps;
     const { id: self, term, commit, followers } = this.raft.status();
     const isCaughtUp = (member: RaftId): boolean =>
       member === self ||

@@ -1,6 +1,6 @@
 import { isSubset } from '../../../core/causality/dot-set.ts';
 import type { Member, PartitionOwners } from '../../../core/cluster/cluster-state.ts';
-import { isNeeded, isOwnershipStable } from '../../../core/cluster/ownership-change.ts';
+import { isNeeded, isOwnershipStable, standbysOf } from '../../../core/cluster/ownership-change.ts';
 import type { Epoch, Partition } from '../../../core/ids.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
@@ -33,6 +33,7 @@ const TIME_SLICE_MS = 1000;
  * 2. Once the partition is switched, it has to reject earlier views.
  * 3. As a former owner it keeps its replica until every current one has all of it on disk (rule drop-after-handover),
  *    and then drops it.
+ * 4. As a standby of a suspended partition it hands over its replica in the same way, but keeps it.
  */
 export class OwnershipSteps {
   private drainedMs: number | undefined;
@@ -94,10 +95,13 @@ export class OwnershipSteps {
     view: MembershipView,
     { number }: Member,
     partition: Partition,
-    { change, former = [] }: PartitionOwners,
+    owners: PartitionOwners,
     endMs: number,
   ): Promise<boolean> {
-    if (former.includes(number)) return this.hasDropped(view, partition, endMs);
+    const { change, suspended, former = [] } = owners;
+    if (former.includes(number)) return this.hasHandedOver(view, partition) && this.hasDropped(partition, endMs);
+    if (standbysOf(owners).includes(number))
+      return !suspended?.done.includes(number) && this.hasHandedOver(view, partition);
     if (change === undefined || change.done.includes(number)) return false;
     if (change.stage === 'switched') return this.deps.replicas.ownership.rejectsEarlierStages(partition, view.epoch);
     return change.others.includes(number) && this.waitsFor(view, partition).length === 0;
@@ -128,17 +132,22 @@ export class OwnershipSteps {
     this.deps.drain(false);
   }
 
-  private async hasDropped(view: MembershipView, partition: Partition, endMs: number): Promise<boolean> {
-    const { replicas, store, clock, logger } = this.deps;
+  /** Whether this node takes no more writes of the partition, and every owner has those that it took. */
+  private hasHandedOver(view: MembershipView, partition: Partition): boolean {
+    const { replicas, store } = this.deps;
     if (!replicas.ownership.rejectsEarlierStages(partition, view.epoch)) return false;
     const causalClock = store.causalClock(partition);
-    if (causalClock.length > 0) {
-      const since = view.since(partition);
-      const isCovered = view.allOwnersOf(partition).every(({ id, state }) => {
-        const { latestSync } = replicas.of(partition).sync.peer(id);
-        return state === 'down' || (latestSync?.since === since && isSubset(causalClock, latestSync.causalClock));
-      });
-      if (!isCovered) return false;
+    if (causalClock.length === 0) return true;
+    const since = view.since(partition);
+    return view.allOwnersOf(partition).every(({ id, state }) => {
+      const { latestSync } = replicas.of(partition).sync.peer(id);
+      return state === 'down' || (latestSync?.since === since && isSubset(causalClock, latestSync.causalClock));
+    });
+  }
+
+  private async hasDropped(partition: Partition, endMs: number): Promise<boolean> {
+    const { replicas, store, clock, logger } = this.deps;
+    if (store.causalClock(partition).length > 0) {
       logger.info({ partition }, 'the new owners have all of the partition: its copy here is dropped');
       replicas.beginDrop(partition);
     }
