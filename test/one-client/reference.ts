@@ -40,10 +40,7 @@ export interface Attempt {
   readonly period: Period;
 }
 
-/**
- * What an abandoned attempt may do after its retry was acknowledged (docs/reference/retries.md). A removed counter may always
- * return as 0.
- */
+/** What an abandoned attempt may do after its retry was acknowledged (docs/reference/retries.md). */
 export interface Leftovers {
   /** The write is to a set or map, whose element can return if the attempts have replaced different entries. */
   readonly hasElements: boolean;
@@ -101,8 +98,7 @@ export class Reference {
   applyRetried(write: Write, attempt: Attempt, leftovers: Leftovers): void {
     const { expiry = NEVER, period } = attempt;
     const mayReturn = write.adds.flatMap((item): Returning | [] => {
-      if (typeof item.value === 'number') return { ...item, value: 0 };
-      if (!leftovers.hasElements) return [];
+      if (typeof item.value === 'number' || !leftovers.hasElements) return [];
       this.duplicates.push(item);
       if (this.hasUncheckedWrite || this.mayDiffer(write, item)) return item;
       return { ...item, isPossible: leftovers.removesUnseen };

@@ -13,9 +13,11 @@ export const EXCUSES = {
   'the write read only its zone': 'if the puts use `local_quorum` in different zones',
   'the retry read only its zone': 'With `local_quorum`, only the owners in the zone of the retry count',
   'a retry raced': "if a client's retry races its first attempt or another put",
-  'a removed counter returned as 0': 'a removed counter can return as 0',
   'an operation removed the expiry before the upgrade': 'an operation without a `ttl` still removes the expiry',
-  'the attempts replaced different entries': 'have replaced different earlier additions',
+  'an operation was applied twice before the upgrade': 'can bring back a removed element, or a removed counter as 0',
+  'the later attempt replaced other entries':
+    'has the later timestamp, and has replaced additions that the other has not',
+  'the attempt replaced a recent write without a read': 'It has replaced an addition of the previous 2 s',
   'the late attempt began a new value': 'The late attempt has begun a new set or map',
   'the operation removed what its owner lacked': 'its owner had not yet received all writes that the removal had seen',
   'an attempt had no majority': 'restore a removed element, or set an earlier `ttl` again',

@@ -8,6 +8,7 @@ import { applyOperation, type OperationContext } from '../../src/core/crdt/apply
 import { withoutExpiredEntries } from '../../src/core/crdt/crdt-kind.ts';
 import { decodeEntries, isExpiryEntry, receiptsVersion } from '../../src/core/crdt/entries.ts';
 import { foldDuplicates } from '../../src/core/crdt/fold-duplicates.ts';
+import { deletionOfHidden } from '../../src/core/crdt/hidden-entries.ts';
 import { mergedValues } from '../../src/core/crdt/merged-value.ts';
 import type { Operation, Step } from '../../src/core/crdt/operation.ts';
 import { mayContinue } from '../../src/core/crdt/sums.ts';
@@ -136,10 +137,21 @@ export class TypedCopy {
       ({ expiresMs = 0 }) => expiresMs <= this.nowMs - lagMs,
       this.lastTimestamp,
     );
-    if (fold === undefined) return false;
-    const added = { dot: this.nextDot(), version: fold.version };
-    this.keep(replaceCovered(this.copy.stored(), this.copy.causalClock, dotSetOf(fold.covered), [added]), [added.dot]);
-    return true;
+    if (fold !== undefined) this.writeAsOwner(fold.covered, [fold.version]);
+    return fold !== undefined;
+  }
+
+  /** Deletes the hidden entries that are due. False if there are none. */
+  deleteHidden(isStable: IsStable = () => true): boolean {
+    const deletion = deletionOfHidden(this.siblings, this.nowMs, isStable);
+    if (deletion !== undefined) this.writeAsOwner(deletion.covered, deletion.versions);
+    return deletion !== undefined;
+  }
+
+  private writeAsOwner(covered: readonly Dot[], [version]: readonly Uint8Array[]): void {
+    const dot = this.nextDot();
+    const added = version === undefined ? [] : [{ dot, version }];
+    this.keep(replaceCovered(this.copy.stored(), this.copy.causalClock, dotSetOf(covered), added), [dot]);
   }
 
   /** A full comparison. */

@@ -4,7 +4,7 @@ import type { Sibling } from '../causality/sibling-list.ts';
 import { type Timestamp, timestampMs } from '../causality/timestamp.ts';
 import { groupedBy } from '../lists.ts';
 import type { CrdtType } from '../versions/version.ts';
-import { hashOfReplaced, hiddenEntries } from './duplicate-entries.ts';
+import { recordOfAttempt } from './attempt-record.ts';
 import {
   type CrdtEntry,
   type DecodedEntries,
@@ -22,6 +22,7 @@ import {
   valuesOf,
 } from './entries.ts';
 import { type Expiry, expiryToCopy, removableAfterExpiry } from './expiry-entry.ts';
+import { hiddenEntries } from './hidden-entries.ts';
 import { type Operation, onlyRemoves, type Step } from './operation.ts';
 import { type NewReceipt, pageWith } from './operation-receipts.ts';
 import { BARE_FIELDS, fieldHash, fieldsOfAttempt, type ReceiptFields, UNCHECKED_FIELDS } from './receipt-list.ts';
@@ -115,7 +116,7 @@ class DeltaBuilder {
   private readonly beganMs: number | undefined;
   private readonly increments: ReceiptFields[] = [];
   /** The entries that the steps have replaced or removed, except the sums that they continue. */
-  private readonly replaced: Dot[] = [];
+  private readonly replaced: DecodedEntry[] = [];
   private removesUnseen = false;
   private hidden: ReadonlySet<Sibling> | undefined;
   private readonly hashes = new Set<number>();
@@ -202,12 +203,16 @@ class DeltaBuilder {
   }
 
   /** An operation that also removes what this owner lacks records no attempt: it cannot name all that it replaces. */
-  private fieldsForTwins(steps: readonly Step[], { standing }: NewReceipt): readonly ReceiptFields[] {
+  private fieldsForTwins(
+    steps: readonly Step[],
+    { standing, describesPredecessors }: NewReceipt,
+  ): readonly ReceiptFields[] {
     if (standing === undefined || steps.every(({ kind }) => kind === 'increment')) return [];
     if (standing === 'unchecked') return [UNCHECKED_FIELDS];
     const writesTwins = steps.some(({ kind }) => kind === 'add' || kind === 'assign');
     if (!writesTwins || this.removesUnseen || this.removedStates.size > 0) return [];
-    return [fieldsOfAttempt({ timestamp: this.ctx.timestamp, replaced: hashOfReplaced(this.replaced) })];
+    const record = recordOfAttempt(this.ctx.timestamp, this.replaced, this.before.receipts);
+    return [fieldsOfAttempt(describesPredecessors ? record : { ...record, begunBy: undefined })];
   }
 
   private remove(field: string, member: string | undefined): void {
@@ -215,8 +220,7 @@ class DeltaBuilder {
     const held = [this.field(field, this.expiredFields), this.field(field)];
     const entries = held.flatMap((one) => (member === undefined ? one.entries : one.withMember(member)));
     for (const one of entries)
-      if ((context === undefined || hasDot(context, one.sibling.dot)) && this.cover(one))
-        this.replaced.push(one.sibling.dot);
+      if ((context === undefined || hasDot(context, one.sibling.dot)) && this.cover(one)) this.replaced.push(one);
     if (member === undefined) this.noteStates(field, entries);
     const seen = context === undefined ? EMPTY_DOTS : subtract(context, causalClock);
     if (seen.length === 0) return;
@@ -259,7 +263,8 @@ class DeltaBuilder {
     const first = this.hashes.has(hash) ? { ...dot, counter: dot.counter + this.added.length } : dot;
     this.hashes.add(hash);
     const entry = incrementedSum(mine, { field, by, dot: first }, this.before.receipts);
-    this.increments.push({ by, field: hash, since: entry.since });
+    const continued = mine.find(({ state }) => state?.actor === dot.actor && state.since === entry.since)?.state;
+    this.increments.push({ by, field: hash, since: entry.since, previous: continued?.upTo ?? dot.counter - 1 });
     // A sum that a later operation has written still says of the expiry what that has said.
     const sibling = this.add(entry, latestOf(mine.filter((one) => this.isLater(one))));
     if (context === undefined || mine.every((one) => hasDot(context, one.sibling.dot)))
@@ -291,7 +296,7 @@ class DeltaBuilder {
   }
 
   private replace(entries: readonly DecodedEntry[]): void {
-    for (const one of entries) if (!this.isLater(one) && this.cover(one)) this.replaced.push(one.sibling.dot);
+    for (const one of entries) if (!this.isLater(one) && this.cover(one)) this.replaced.push(one);
   }
 
   private isLater({ timestamp }: DecodedEntry): boolean {

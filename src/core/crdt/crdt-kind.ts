@@ -1,12 +1,11 @@
 /** Decides which CRDT entries a replica may hide or drop on its own. A value expires as a whole. */
 
 import { type DotSet, EMPTY_DOTS, hasDot, union } from '../causality/dot-set.ts';
-import { NO_SIBLINGS, type Sibling, type Siblings } from '../causality/sibling-list.ts';
+import type { Sibling, Siblings } from '../causality/sibling-list.ts';
 import { timestampAt, timestampMs } from '../causality/timestamp.ts';
 import { expiryIn, isReceiptPage, isRemoval, mayExpire } from '../versions/encoded-version.ts';
 import type { ExpiryResult, IsStable, SiblingKind } from '../versions/kind.ts';
 import { statsOf } from '../versions/sibling-stats.ts';
-import { decidingPages, hiddenEntries } from './duplicate-entries.ts';
 import { duplicateIncrements } from './duplicate-increments.ts';
 import {
   type DecodedEntries,
@@ -18,12 +17,12 @@ import {
   isValueEntry,
   isValueExpired,
   outlivesValue,
-  type ReceiptPage,
   receiptPagesIn,
   removalsFrom,
   valuesOf,
 } from './entries.ts';
 import { orphanedExpiries } from './expiry-entry.ts';
+import { decidingPages, hiddenEntries } from './hidden-entries.ts';
 import { repeatedReceipts } from './receipt-list.ts';
 
 /** LWW does not apply to CRDTs: each entry is only a part of the value, so the latest cannot replace the others. */
@@ -120,7 +119,7 @@ export function onlyReceiptsExpire(siblings: Siblings): boolean {
  * - a removal, once nothing can arrive that it removes;
  * - receipts that have expired, once no duplicate of their operations can arrive from another owner. They stay while
  *   they name an increment that is in the sums twice ({@link ./fold-duplicates.ts}), or decide whether an entry is hidden
- *   ({@link hiddenEntriesToDelete}).
+ *   ({@link ./hidden-entries.ts}).
  */
 export function withoutExpiredEntries(siblings: Siblings, nowMs: number, isStable: IsStable): ExpiryResult {
   const decoded = decodeEntries(siblings);
@@ -151,16 +150,4 @@ export function withoutExpiredEntries(siblings: Siblings, nowMs: number, isStabl
     }
   }
   return { siblings: siblings.filter((one) => !expired.has(one)), blockedSinceMs };
-}
-
-/**
- * The hidden entries that keep a page of receipts from going. Its expiry is stable, so the entries of all attempts have
- * arrived, and one that is missing is gone (rule drop-on-proof).
- */
-export function hiddenEntriesToDelete(siblings: Siblings, nowMs: number, isStable: IsStable): Siblings {
-  const isDue = ({ expiresMs = Number.POSITIVE_INFINITY }: ReceiptPage): boolean =>
-    expiresMs <= nowMs && isStable(timestampAt(expiresMs));
-  const pages = receiptPagesIn(statsOf(siblings).bookkeeping);
-  if (pages.length < 2 || !pages.some(isDue)) return NO_SIBLINGS;
-  return [...hiddenEntries(decodeEntries(siblings), isDue)];
 }

@@ -5,14 +5,15 @@ import { add, assign, type OperationOptions, remove, type Sent, TypedCopy } from
 import { runs } from '../../../test/support/times.ts';
 import type { Dot } from '../causality/dot.ts';
 import { type DotSet, hasDot } from '../causality/dot-set.ts';
-import { hiddenEntriesToDelete } from './crdt-kind.ts';
 import { decodeEntries } from './entries.ts';
 import type { Step } from './operation.ts';
 
 const RECEIPTS_END_MS = 600_000;
 
+const RECEIPT = { digest: 0, expiresMs: RECEIPTS_END_MS, standing: 'checked', describesPredecessors: true } as const;
+
 const keyed = (fingerprint: number, more: OperationOptions = {}): OperationOptions => ({
-  receipt: { fingerprint, digest: 0, expiresMs: RECEIPTS_END_MS, standing: 'checked' as const },
+  receipt: { ...RECEIPT, fingerprint },
   ...more,
 });
 
@@ -38,6 +39,17 @@ class Owners {
     for (const to of [...this.copies, ...this.copies]) for (const from of this.copies) to.takeAllFrom(from);
     for (const copy of this.copies) expect(copy.value).toEqual(this.copies[0].value);
     return this.copies[0].value;
+  }
+
+  /** The value once the receipts have expired, and an owner has deleted all that they hide. */
+  mergedAfterReceipts(): unknown {
+    this.merged();
+    this.passTo(RECEIPTS_END_MS);
+    const [first] = this.copies;
+    while (first.deleteHidden());
+    first.dropExpired();
+    expect(decodeEntries(first.siblings).receipts).toEqual([]);
+    return this.merged();
   }
 }
 
@@ -88,9 +100,7 @@ describe('an entry whose twin is gone', () => {
     ['the receipt of another operation with the same name', { digest: 1 }],
     ['a receipt that had expired before the entry was written', { expiresMs: 1 }],
   ])('is shown if the twin has %s', (_, fields) => {
-    const retry = {
-      receipt: { fingerprint: 1, digest: 0, expiresMs: RECEIPTS_END_MS, standing: 'checked' as const, ...fields },
-    };
+    const retry = { receipt: { ...RECEIPT, fingerprint: 1, ...fields } };
     expect(afterRemoval(keyed(1), retry).merged()).toEqual({ items: ['tea'] });
   });
 
@@ -121,11 +131,72 @@ describe('an entry whose twin is gone', () => {
     const owners = afterRemoval();
     owners.merged();
     const copy = owners.at(0);
-    const toDelete = (isStable: boolean) => hiddenEntriesToDelete(copy.siblings, copy.nowMs, () => isStable).length;
-    expect(toDelete(true)).toBe(0);
+    expect(copy.deleteHidden()).toBe(false);
     owners.passTo(RECEIPTS_END_MS);
     copy.dropExpired();
-    expect([copy.value, toDelete(false), toDelete(true)]).toEqual([undefined, 0, 1]);
+    expect([copy.value, copy.deleteHidden(() => false), copy.deleteHidden()]).toEqual([undefined, false, true]);
+  });
+});
+
+describe('an entry that has replaced other entries than its twin', () => {
+  /** The first owner applies two additions. The second applies their retries in the other order, and removes them. */
+  function afterCrossedRetries(options = keyed): Owners {
+    const owners = new Owners();
+    for (const name of [1, 2]) owners.operate(0, TEA, options(name));
+    for (const name of [2, 1]) owners.operate(1, TEA, options(name));
+    owners.operate(1, NO_TEA);
+    return owners;
+  }
+
+  it('is hidden if that twin is later', () => {
+    expect(afterCrossedRetries().merged()).toBeUndefined();
+  });
+
+  it('is shown if it was written before folder format 10, since an older owner would show it', () => {
+    const old = (fingerprint: number) => ({ receipt: { ...RECEIPT, fingerprint, describesPredecessors: false } });
+    expect(afterCrossedRetries(old).merged()).toEqual({ items: ['tea'] });
+  });
+
+  it('is shown if that twin is earlier, since it may have replaced an addition that followed the removal', () => {
+    const owners = new Owners();
+    owners.operate(1, TEA, keyed(1));
+    owners.operate(1, NO_TEA);
+    owners.operate(0, TEA, keyed(2));
+    owners.operate(0, TEA, keyed(1));
+    expect(owners.merged()).toEqual({ items: ['tea'] });
+  });
+
+  it.each([[[1]], [[2, 1]]])(
+    'is shown if it stands for an addition without a read, which a slow clock has dated before the removal: %j',
+    (lateOperations) => {
+      const owners = new Owners();
+      owners.passTo(1000);
+      owners.operate(1, TEA, keyed(1));
+      owners.operate(1, NO_TEA);
+      owners.passTo(500);
+      owners.operate(0, TEA);
+      for (const name of lateOperations) owners.operate(0, TEA, keyed(name));
+      expect(owners.merged()).toEqual({ items: ['tea'] });
+    },
+  );
+
+  it('is hidden if such an addition is older than clocks can differ', () => {
+    const owners = new Owners();
+    owners.operate(0, TEA);
+    owners.passTo(5000);
+    for (const at of [0, 1]) owners.operate(at, TEA, keyed(1));
+    owners.operate(1, NO_TEA);
+    expect(owners.merged()).toBeUndefined();
+  });
+
+  it("does not take an owner's delete of a later twin for a removal", () => {
+    const owners = new Owners();
+    owners.operate(0, TEA, keyed(1));
+    owners.operate(0, TEA, keyed(2));
+    owners.operate(1, TEA, keyed(2));
+    owners.operate(1, TEA, keyed(1));
+    owners.operate(2, TEA, keyed(1));
+    expect(owners.mergedAfterReceipts()).toEqual({ items: ['tea'] });
   });
 });
 
@@ -192,7 +263,7 @@ function play(events: readonly { kind: string; at: number; pick: number; steps?:
     messages.push(sent);
   }
   const value = (owners.merged() ?? {}) as { items?: string[]; name?: number };
-  return { value, operations, stored: decodeEntries(owners.at(0).siblings).entries };
+  return { owners, value, operations, stored: decodeEntries(owners.at(0).siblings).entries };
 }
 
 const writes = ({ steps }: Applied, name: string): boolean =>
@@ -228,6 +299,16 @@ describe('with several clients that retry at any owner', () => {
         }
       }),
       { numRuns: runs(1500) },
+    );
+  });
+
+  it('the delete of hidden entries changes no value', () => {
+    fc.assert(
+      fc.property(eventsOf(OPERATIONS), (events) => {
+        const { owners, value } = play(events);
+        expect(owners.mergedAfterReceipts() ?? {}).toEqual(value);
+      }),
+      { numRuns: runs(1000) },
     );
   });
 

@@ -12,6 +12,8 @@ export interface NewReceipt extends Pick<OperationReceipt, 'fingerprint' | 'dige
    * write may be the late duplicate of an acknowledged one, since it has not read or does not wait for a majority.
    */
   readonly standing?: 'checked' | 'unchecked' | undefined;
+  /** Whether it has `previous` and `begunBy`, as from folder format 10 on. */
+  readonly describesPredecessors?: boolean;
 }
 
 export interface ReceiptedWrite {
@@ -30,16 +32,27 @@ export function pageWith(
   { dot, dots, timestamp, nowMs, receipt }: ReceiptedWrite,
   fields: readonly ReceiptFields[],
 ): { readonly version: Uint8Array; readonly replaced: readonly Dot[] } {
-  const { fingerprint, digest } = receipt;
+  const { fingerprint, digest, describesPredecessors = false } = receipt;
   const { counter } = dot;
   // An expired page is not continued: another owner may be folding its duplicates.
+  const hasRoom = (list: ReceiptList): boolean =>
+    !list.isFull && list.namesSums && list.namesPrevious === describesPredecessors;
   const open = pages.find(
-    ({ sibling, list, expiresMs = 0 }) =>
-      sibling.dot.actor === dot.actor && expiresMs > nowMs && !list.isFull && list.namesSums,
+    ({ sibling, list, expiresMs = 0 }) => sibling.dot.actor === dot.actor && expiresMs > nowMs && hasRoom(list),
   );
-  const added = fields.map(({ by, field, since }) => ({ fingerprint, digest, counter, dots, by, field, since }));
+  const added = fields.map(({ by, field, since, previous }) => ({
+    fingerprint,
+    digest,
+    counter,
+    dots,
+    by,
+    field,
+    since,
+    previous,
+  }));
   const latest = Math.max(timestamp, open?.timestamp ?? timestamp) as Timestamp;
   const expiresMs = Math.max(receipt.expiresMs, open?.expiresMs ?? 0);
-  const version = receiptsVersion((open?.list ?? ReceiptList.EMPTY).plus(added), latest, expiresMs);
+  const list = open?.list ?? ReceiptList.empty(describesPredecessors);
+  const version = receiptsVersion(list.plus(added), latest, expiresMs);
   return { version, replaced: open === undefined ? [] : [open.sibling.dot] };
 }

@@ -8,9 +8,11 @@
  * A busy counter has tens of thousands of them, on many pages, and every operation looks for one. So they stay encoded,
  * as records of fixed size, ascending by fingerprint, for binary search. One byte precedes the records, and makes
  * the length odd. That tells a page from one of 0.5.0, which has no such byte, and whose records lack `since`.
+ * Records have `previous` since folder format 10.
  */
 
 import { bufferOf, DecodeError } from '../bytes.ts';
+import { areSame, type Sibling, type Siblings } from '../causality/sibling-list.ts';
 import type { Timestamp } from '../causality/timestamp.ts';
 import { bisect } from '../lists.ts';
 
@@ -29,21 +31,29 @@ export interface OperationReceipt {
   readonly field: number;
   /** The counter of that sum's first write. With actor and hash, it names the sum. Undefined on pages of 0.5.0. */
   readonly since: number | undefined;
+  /** That sum has no write between this counter and the operation. Undefined if the page does not say. */
+  readonly previous: number | undefined;
 }
 
 /**
  * What an attempt that has written members or registers records of itself, since folder format 8. It takes a receipt
- * without a sum: `field` holds `replaced`, and `since` the negated timestamp, which names no sum.
+ * without a sum: `field` holds `replaced`, `by` holds `begunBy`, and `since` the negated timestamp, which names no sum.
  */
 export interface AttemptRecord {
   readonly timestamp: Timestamp;
   /** Hash of the entries that its steps have replaced or removed: 32 bits. */
   readonly replaced: number;
+  /**
+   * The attempt had begun by this timestamp, and so had the writes that it has replaced, directly or through others.
+   * Undefined before folder format 10.
+   */
+  readonly begunBy: Timestamp | undefined;
 }
 
 /** The fields that differ between the receipts of one write. */
 export interface ReceiptFields extends Pick<OperationReceipt, 'by' | 'field'> {
   readonly since: number;
+  readonly previous?: number | undefined;
 }
 
 /** For a write that has nothing else to record. */
@@ -51,20 +61,22 @@ export const BARE_FIELDS: ReceiptFields = { by: 0, field: 0, since: 0 };
 /** In place of an {@link AttemptRecord}, for an unchecked write that may take members or registers. */
 export const UNCHECKED_FIELDS: ReceiptFields = { by: 0, field: 0, since: -1 };
 
-export const fieldsOfAttempt = ({ timestamp, replaced }: AttemptRecord): ReceiptFields => ({
-  by: 0,
+export const fieldsOfAttempt = ({ timestamp, replaced, begunBy }: AttemptRecord): ReceiptFields => ({
+  by: begunBy ?? 0,
   field: replaced,
   since: -timestamp,
 });
 
-export const attemptRecordIn = ({ field, since = 0 }: OperationReceipt): AttemptRecord | undefined =>
-  since < UNCHECKED_FIELDS.since ? { timestamp: -since as Timestamp, replaced: field } : undefined;
+export function attemptRecordIn({ by, field, since = 0 }: OperationReceipt): AttemptRecord | undefined {
+  if (since >= UNCHECKED_FIELDS.since) return undefined;
+  return { timestamp: -since as Timestamp, replaced: field, begunBy: by === 0 ? undefined : (by as Timestamp) };
+}
 
 const PAGE_RECEIPTS = 128;
-const BYTES = 44;
-const LEGACY_BYTES = 36;
-/** The first byte of a page. */
-const FORMAT = 1;
+/** The size of a record, by the first byte of its page. Pages of 0.5.0 count as 0. */
+const RECORD_BYTES = [36, 44, 48];
+const WITH_SINCE = 1;
+const WITH_PREVIOUS = 2;
 /** The offsets of the fields in a record, after the fingerprint. */
 const COUNTER = 8;
 const BY = 16;
@@ -72,28 +84,41 @@ const DIGEST = 24;
 const FIELD = 28;
 const DOTS = 32;
 const SINCE = 36;
+/** From `previous` to `counter`. 0: unknown, or too far. */
+const DISTANCE = 44;
+const DISTANCE_MAX = 0xffff_ffff;
 
 export class ReceiptList {
-  static readonly EMPTY = new ReceiptList(Uint8Array.of(FORMAT));
-
   private readonly bytes: Buffer;
   private readonly headBytes: number;
+  private readonly format: number;
   private readonly recordBytes: number;
   readonly length: number;
 
+  static empty(namesPrevious: boolean): ReceiptList {
+    return new ReceiptList(Uint8Array.of(namesPrevious ? WITH_PREVIOUS : WITH_SINCE));
+  }
+
   /** Errors: DecodeError. */
   constructor(bytes: Uint8Array) {
-    this.headBytes = bytes.length % 2;
-    this.recordBytes = this.namesSums ? BYTES : LEGACY_BYTES;
-    if (this.namesSums && bytes[0] !== FORMAT) throw new DecodeError(`receipts of the unknown format ${bytes[0]}`);
     this.bytes = bufferOf(bytes);
-    this.length = (bytes.length - this.headBytes) / this.recordBytes;
+    this.headBytes = bytes.length % 2;
+    this.format = this.headBytes === 0 ? 0 : this.bytes.readUInt8(0);
+    const recordBytes = RECORD_BYTES[this.format];
+    if (recordBytes === undefined) throw new DecodeError(`receipts of the unknown format ${this.format}`);
+    this.recordBytes = recordBytes;
+    this.length = (bytes.length - this.headBytes) / recordBytes;
     if (!Number.isInteger(this.length)) throw new DecodeError('half a receipt');
   }
 
   /** Whether its receipts have `since`. */
   get namesSums(): boolean {
-    return this.headBytes > 0;
+    return this.format >= WITH_SINCE;
+  }
+
+  /** Whether its receipts can have `previous`. */
+  get namesPrevious(): boolean {
+    return this.format >= WITH_PREVIOUS;
   }
 
   fingerprintAt(index: number): number {
@@ -110,14 +135,17 @@ export class ReceiptList {
 
   at(index: number): OperationReceipt {
     const [{ bytes }, start] = [this, this.startOf(index)];
+    const counter = bytes.readDoubleLE(start + COUNTER);
+    const distance = this.namesPrevious ? bytes.readUInt32LE(start + DISTANCE) : 0;
     return {
       fingerprint: bytes.readDoubleLE(start),
-      counter: bytes.readDoubleLE(start + COUNTER),
+      counter,
       by: bytes.readDoubleLE(start + BY),
       digest: bytes.readUInt32LE(start + DIGEST),
       field: bytes.readUInt32LE(start + FIELD),
       dots: bytes.readUInt32LE(start + DOTS),
       since: this.namesSums ? bytes.readDoubleLE(start + SINCE) : undefined,
+      previous: distance === 0 ? undefined : counter - distance,
     };
   }
 
@@ -127,6 +155,16 @@ export class ReceiptList {
     for (let at = this.firstFrom(fingerprint); at < this.length && this.fingerprintAt(at) === fingerprint; at++)
       found.push(this.at(at));
     return found;
+  }
+
+  /** The receipts of the operation that has the dot with this counter. */
+  ofWrite(counter: number): readonly OperationReceipt[] {
+    for (let at = 0; at < this.length; at++) {
+      const start = this.startOf(at);
+      const offset = counter - this.bytes.readDoubleLE(start + COUNTER);
+      if (offset >= 0 && offset < this.bytes.readUInt32LE(start + DOTS)) return this.with(this.fingerprintAt(at));
+    }
+    return [];
   }
 
   get hasUncheckedWrite(): boolean {
@@ -146,7 +184,10 @@ export class ReceiptList {
     const end = at + receipts.length * this.recordBytes;
     const longer = Buffer.allocUnsafe(this.bytes.length + end - at);
     this.bytes.copy(longer, 0, 0, at);
-    for (const [i, { fingerprint, counter, by, digest, field, dots, since }] of receipts.entries()) {
+    for (const [
+      i,
+      { fingerprint, counter, by, digest, field, dots, since, previous = counter },
+    ] of receipts.entries()) {
       const start = at + i * this.recordBytes;
       longer.writeDoubleLE(fingerprint, start);
       longer.writeDoubleLE(counter, start + COUNTER);
@@ -155,6 +196,8 @@ export class ReceiptList {
       longer.writeUInt32LE(field, start + FIELD);
       longer.writeUInt32LE(dots, start + DOTS);
       longer.writeDoubleLE(since, start + SINCE);
+      const distance = counter - previous;
+      if (this.namesPrevious) longer.writeUInt32LE(distance > DISTANCE_MAX ? 0 : distance, start + DISTANCE);
     }
     this.bytes.copy(longer, end, at);
     return longer;
@@ -165,16 +208,34 @@ export class ReceiptList {
   }
 }
 
+interface Page {
+  readonly sibling: Sibling;
+  readonly list: ReceiptList;
+}
+
 /** The receipts of the operations that are on several pages, in the order of the pages. */
-export function repeatedReceipts<Page extends { readonly list: ReceiptList }>(
-  pages: readonly Page[],
-): readonly { readonly page: Page; readonly receipt: OperationReceipt }[] {
-  const shared = sharedFingerprints(pages.map(({ list }) => list));
+export function repeatedReceipts<OnePage extends Page>(
+  pages: readonly OnePage[],
+): readonly { readonly page: OnePage; readonly receipt: OperationReceipt }[] {
+  const shared = cachedSharedFingerprints(pages);
   const repeated = [];
   for (const page of shared.size === 0 ? [] : pages)
     for (let index = 0; index < page.list.length; index++)
       if (shared.has(page.list.fingerprintAt(index))) repeated.push({ page, receipt: page.list.at(index) });
   return repeated;
+}
+
+/** The latest result, which lives as long as its last page. One read asks twice: what is hidden, and what is subtracted. */
+const cache = new WeakMap<Sibling, { readonly siblings: Siblings; readonly shared: ReadonlySet<number> }>();
+
+function cachedSharedFingerprints(pages: readonly Page[]): ReadonlySet<number> {
+  const siblings = pages.map(({ sibling }) => sibling);
+  const last = siblings.at(-1);
+  const cached = last && cache.get(last);
+  if (cached !== undefined && areSame(cached.siblings, siblings)) return cached.shared;
+  const shared = sharedFingerprints(pages.map(({ list }) => list));
+  if (last !== undefined) cache.set(last, { siblings, shared });
+  return shared;
 }
 
 /** Fingerprints in several lists. Hot path of reads: sorting 50,000 takes 7 ms, a map 26 ms. */

@@ -269,6 +269,8 @@ describe.each([3, 5])('on %i nodes, a first attempt that arrives after a removal
     ['a member that was there before', 'set', [add('milk'), add('tea')], add('tea'), removal('tea'), ['["milk"]']],
     ['a field', 'map', assign('a', 1), assign('b', 2), removal(undefined, 'b'), ['{"a":1}']],
     ['a deleted set', 'set', add('milk'), add('tea'), undefined, []],
+    ['a deleted counter', 'counter', increment(1), increment(2), undefined, []],
+    ['a counter in a map', 'map', assign('a', 1), increment(2, 'b'), removal(undefined, 'b'), ['{"a":1}']],
   ] as const)('does not restore %s', async (_, type, before, added, removed, expected) => {
     const { call, retryElsewhere, heal, read } = await start(nodes);
     await call(operation(type, [before].flat(), { w: 'all' }));
@@ -280,33 +282,44 @@ describe.each([3, 5])('on %i nodes, a first attempt that arrives after a removal
 });
 
 describe('a duplicate entry', () => {
-  it('is deleted before the receipts that hide it are dropped, even after a long outage', async () => {
-    const { cluster, call, retryElsewhere, heal, read, siblingsAt } = await start();
-    await retryElsewhere(operation('set', add('tea')));
-    await call(operation('set', removal('tea')));
-    await cluster.pass(RECEIPTS_GONE_MS);
-    await heal();
-    expect(await read()).toEqual([]);
-    await cluster.until(
-      () => cluster.ids.every((id) => siblingsAt(id).length === 0),
-      'the key to go',
-      RECEIPTS_GONE_MS,
-    );
-  });
+  it.each([
+    ['set', add('tea'), operation('set', removal('tea'))],
+    ['counter', increment(1), remove('k')],
+  ] as const)(
+    'of a %s is deleted before the receipts that hide it, even after a long outage',
+    async (type, step, end) => {
+      const { cluster, call, retryElsewhere, heal, read, siblingsAt } = await start();
+      await retryElsewhere(operation(type, step));
+      await call(end);
+      await cluster.pass(RECEIPTS_GONE_MS);
+      await heal();
+      expect(await read()).toEqual([]);
+      await cluster.until(
+        () => cluster.ids.every((id) => siblingsAt(id).length === 0),
+        'the key to go',
+        RECEIPTS_GONE_MS,
+      );
+    },
+  );
 
-  it('does not prevent its field from changing type', async () => {
-    const { call, retryElsewhere, heal, read } = await start();
-    await retryElsewhere(operation('map', add('tea', 'items')));
-    await call(operation('map', removal(undefined, 'items')));
-    await heal();
-    await call(operation('map', assign('items', 'none')));
-    expect(await read()).toEqual(['{"items":"none"}']);
-  });
+  it.each([add('tea', 'items'), increment(1, 'items')])(
+    'does not prevent its field from changing type: $kind',
+    async (step) => {
+      const { call, retryElsewhere, heal, read } = await start();
+      await retryElsewhere(operation('map', step));
+      await call(operation('map', removal(undefined, 'items')));
+      await heal();
+      await call(operation('map', assign('items', 'none')));
+      expect(await read()).toEqual(['{"items":"none"}']);
+    },
+  );
 
-  it('does not make a listing show a deleted set', async () => {
+  it.each([
+    ['set', Array.from({ length: 1000 }, (_, i) => add(`member ${i}`))],
+    ['counter', increment(1)],
+  ] satisfies [CrdtType, Step | Step[]][])('does not make a listing show a deleted %s', async (type, steps) => {
     const { cluster, third, call, retryElsewhere, heal } = await start();
-    const members = Array.from({ length: 1000 }, (_, i) => add(`member ${i}`));
-    await retryElsewhere(operation('set', members));
+    await retryElsewhere(operation(type, steps));
     await call(remove('k'));
     await heal();
     await cluster.pass(15_000);
@@ -316,13 +329,17 @@ describe('a duplicate entry', () => {
     expect(listed.entries).toEqual([]);
   });
 
-  it('is kept if two clients add it and their retries interleave', async () => {
-    const { other, write, abandon, cutOff, heal, read } = await start();
+  it.each([
+    ['is kept', [], ['["tea"]']],
+    ['stays removed', [removal('tea')], []],
+  ])('%s if two clients add it and their retries interleave', async (_, removals, expected) => {
+    const { other, write, call, abandon, cutOff, heal, read } = await start();
     const retries = [await abandon(operation('set', add('tea'))), await abandon(operation('set', add('tea')))];
     cutOff();
     for (const retry of retries.reverse()) await write(other, retry);
+    for (const step of removals) await call(operation('set', step));
     await heal();
-    expect(await read()).toEqual(['["tea"]']);
+    expect(await read()).toEqual(expected);
   });
 
   it.each([

@@ -1,6 +1,6 @@
 import { versionBytes } from '../../../src/core/causality/container.ts';
-import { hiddenEntries } from '../../../src/core/crdt/duplicate-entries.ts';
 import { decodeEntries, receiptPagesIn } from '../../../src/core/crdt/entries.ts';
+import { hiddenEntries } from '../../../src/core/crdt/hidden-entries.ts';
 import type { ObjectKey } from '../../../src/core/ids.ts';
 import type { Simulation } from '../simulation.ts';
 import { whenStored } from '../world/when-stored.ts';
@@ -37,7 +37,7 @@ export async function awaitExpiredReceipts(simulation: Simulation): Promise<void
     simulation.violated('receipts', `${findLarge()} keeps its expired receipts`);
 }
 
-/** Once the receipts of the keys have expired, an owner deletes the members and registers that they hide. */
+/** Once the receipts of the keys have expired, an owner deletes the entries that they hide. */
 export async function awaitDeletedDuplicates(simulation: Simulation, keys: readonly ObjectKey[]): Promise<void> {
   const findHidden = () =>
     keys.flatMap((key) =>

@@ -7,6 +7,9 @@ import { type Call, type Copy, describeCall, type KeyHistory, type Read, ttlMsOf
 import { digitOf, digitsOf } from '../workloads/typed-operations.ts';
 import { CallOrder, setsExpiry } from './call-order.ts';
 
+/** As docs/reference/retries.md states it. */
+const RECENT_MS = 2000;
+
 /** An addition, assignment or increment. */
 interface Update {
   readonly call: Call;
@@ -167,8 +170,9 @@ class RetryChecker {
   }
 
   private whyZero(field: string): Excuse | undefined {
-    const isTwice = this.updates.some(({ call, step }) => step.field === field && call.copies.length > 1);
-    return isTwice ? 'a removed counter returned as 0' : undefined;
+    const isOldDuplicate = ({ call, step }: Update): boolean =>
+      step.field === field && call.copies.length > 1 && call.isBeforeUpgrade;
+    return this.updates.some(isOldDuplicate) ? 'an operation was applied twice before the upgrade' : undefined;
   }
 
   /** Why a second copy of a member or register may be shown after a removal has taken the first. */
@@ -178,13 +182,33 @@ class RetryChecker {
     const survivors = copies.filter(({ added }) => added.some((dot) => dots.includes(dot)));
     const differs = ({ replaced }: Copy): boolean =>
       replaced.length > 0 && copies.some((other) => other.replaced.join() !== replaced.join());
-    if (survivors.some(differs)) return 'the attempts replaced different entries';
+    const gone = copies.filter((copy) => !survivors.includes(copy));
+    const isLater = (copy: Copy): boolean => gone.every(({ timestampMs }) => timestampMs <= copy.timestampMs);
+    if (survivors.filter(differs).some(isLater)) return 'the later attempt replaced other entries';
+    if (survivors.some(differs) && call.isBeforeUpgrade) return 'an operation was applied twice before the upgrade';
+    if (survivors.some(differs) && this.mayReplaceUnread(call))
+      return 'the attempt replaced a recent write without a read';
     if (survivors.some(({ sinceMs }) => copies.some(({ timestampMs }) => sinceMs > timestampMs)))
       return 'the late attempt began a new value';
     if (copies.some(({ awaitsRemoved }) => awaitsRemoved)) return 'the operation removed what its owner lacked';
     const isUnchecked = (other: Call): boolean =>
       other.copies.length > 0 && !this.order.needsMajority(other) && !onlyIncrements(other);
     return this.calls.some(isUnchecked) ? 'an attempt had no majority' : undefined;
+  }
+
+  /** Whether the call may have replaced a recent member or register whose write has not recorded a read of a majority. */
+  private mayReplaceUnread(call: Call): boolean {
+    const { order } = this;
+    const fields = new Set(call.operation.steps.map(({ field }) => field));
+    const isUnread = (other: Call): boolean =>
+      other.operation.headers === 'none' || other.isBeforeUpgrade || other.copies.some((copy) => copy.awaitsRemoved);
+    const isRecent = (other: Call): boolean =>
+      other.beganMs <= (call.copies.at(-1)?.atMs ?? 0) &&
+      order.untilMs(other) + RECENT_MS + order.skewMs > call.beganMs;
+    return this.updates.some(
+      ({ call: other, step }) =>
+        step.kind !== 'increment' && fields.has(step.field) && isUnread(other) && isRecent(other),
+    );
   }
 
   private report(checker: string, what: string, excuse?: Excuse): void {

@@ -4,6 +4,7 @@ const ABANDONED = 'test/integration/writes/abandoned-attempts.test.ts';
 const FORWARDED = 'test/integration/writes/forwarded-puts.test.ts';
 const FINAL = { rule: 'final-timestamps', test: ABANDONED } as const;
 const TWINS = { rule: 'attempts-end-together', test: 'src/core/crdt/duplicate-entries.slow.test.ts' } as const;
+const EMPTY_COUNTERS = { ...TWINS, test: 'src/core/crdt/empty-counters.test.ts' } as const;
 const RETRIES = { rule: 'retries-stay-remembered', test: ABANDONED } as const;
 const MARKS = { ...RETRIES, test: 'test/integration/writes/marked-receipts.test.ts' } as const;
 const QUOTAS = { ...RETRIES, test: 'src/core/idempotency/receipts.test.ts' } as const;
@@ -71,9 +72,37 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an entry is hidden whatever its attempt has replaced',
     file: 'core/crdt/duplicate-entries.js',
-    find: 'own.replaced !== NOTHING_REPLACED && own.replaced !== twin.replaced',
-    replace: 'false',
+    find: 'return isEarlier ||',
+    replace: 'return true ||',
     ...TWINS,
+  },
+  {
+    name: 'an entry is shown although a later twin is gone',
+    file: 'core/crdt/duplicate-entries.js',
+    find: 'return isEarlier ||',
+    replace: 'return',
+    ...TWINS,
+  },
+  {
+    name: 'an attempt trusts the timestamp of an addition that has read nothing',
+    file: 'core/crdt/attempt-record.js',
+    find: '?? timestamp + SKEW_MAX',
+    replace: '?? timestamp',
+    ...TWINS,
+  },
+  {
+    name: 'a counter is hidden although it has increments between its duplicates',
+    file: 'core/crdt/empty-counters.js',
+    find: 'previous > explainedUpTo',
+    replace: 'false',
+    ...EMPTY_COUNTERS,
+  },
+  {
+    name: 'an owner deletes the sums of an empty counter without removing their states',
+    file: 'core/crdt/hidden-entries.js',
+    find: 'versions: [version]',
+    replace: 'versions: []',
+    ...EMPTY_COUNTERS,
   },
   {
     name: 'an attempt does not count the entries that it removes as replaced',
@@ -108,7 +137,7 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
     name: 'no owner deletes a hidden entry',
     rule: 'attempts-end-together',
     file: 'replication/replica/partition/partition-replica.js',
-    find: 'hidden.length > 0 &&',
+    find: 'hidden !== undefined &&',
     replace: 'false &&',
     test: ABANDONED,
   },
@@ -211,8 +240,8 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
     name: 'in a simulation, an entry is hidden whatever its attempt has replaced',
     rule: 'attempts-end-together',
     file: 'core/crdt/duplicate-entries.js',
-    find: 'own.replaced !== NOTHING_REPLACED && own.replaced !== twin.replaced',
-    replace: 'false',
+    find: 'return isEarlier ||',
+    replace: 'return true ||',
     checkers: ['lost update'],
     ...SIMULATED,
   },

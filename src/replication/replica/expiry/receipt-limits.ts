@@ -1,10 +1,10 @@
 import type { Dot } from '../../../core/causality/dot.ts';
 import { timestampAt, timestampMs } from '../../../core/causality/timestamp.ts';
 import { visibleEntries } from '../../../core/crdt/crdt-kind.ts';
-import { decidingPages } from '../../../core/crdt/duplicate-entries.ts';
 import { duplicateIncrements } from '../../../core/crdt/duplicate-increments.ts';
 import { decodeEntries, type ReceiptPage, receiptPagesIn } from '../../../core/crdt/entries.ts';
 import { areWorthFolding, foldDuplicates } from '../../../core/crdt/fold-duplicates.ts';
+import { decidingPages } from '../../../core/crdt/hidden-entries.ts';
 import type { NodeId, ObjectKey, Partition } from '../../../core/ids.ts';
 import type { IsStable } from '../../../core/versions/kind.ts';
 import { crdtEntriesIn, statsOf } from '../../../core/versions/sibling-stats.ts';

@@ -9,9 +9,9 @@ import {
   type Siblings,
 } from '../../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampMs } from '../../../core/causality/timestamp.ts';
-import { hiddenEntriesToDelete } from '../../../core/crdt/crdt-kind.ts';
 import { moveIndex } from '../../../core/crdt/entry-index.ts';
 import { orphanedExpiries } from '../../../core/crdt/expiry-entry.ts';
+import { deletionOfHidden } from '../../../core/crdt/hidden-entries.ts';
 import type { ObjectKey, Partition } from '../../../core/ids.ts';
 import { hasLosers } from '../../../core/races/rank.ts';
 import {
@@ -292,8 +292,8 @@ export class PartitionReplica implements ReplicaKeys {
     let mine = this.container(key);
     // Without its dot in the clock, a sibling that is missing here would come back.
     if (!isSubset(dotsOf(mine), this.causalClock)) return { isChanged: false, blockedSinceMs: nowMs, hasValue: true };
-    const hidden = hiddenEntriesToDelete(mine.siblings, nowMs, isStable);
-    if (hidden.length > 0 && this.writeAsOwner(key, dotsOfSiblings(hidden), [])) mine = this.container(key);
+    const hidden = deletionOfHidden(mine.siblings, nowMs, isStable);
+    if (hidden !== undefined && this.writeAsOwner(key, hidden.covered, hidden.versions)) mine = this.container(key);
     const { stored, owesWrite } = this.reduced(key, mine);
     const { siblings: live, blockedSinceMs } = withoutExpired(stored.siblings, lwwUntil, nowMs, isStable, hasTouches);
     const isChanged = !areSame(live, mine.siblings);

@@ -51,6 +51,8 @@ export interface CrdtOperationsDeps {
 
 /** The first folder format in which every operation can keep the expiry. */
 const FIRST_WITH_KEPT_EXPIRY = 10;
+/** The first in which receipts describe what preceded an attempt. Older owners would drop receipts that hide an entry. */
+const FIRST_WITH_PREDECESSORS = 10;
 
 interface KeyBefore {
   readonly container: Container;
@@ -128,6 +130,7 @@ export class CrdtOperations {
       digest: this.digest(write),
       expiresMs: Math.ceil(neededUntilMs / RECEIPT_EXPIRY_STEP_MS) * RECEIPT_EXPIRY_STEP_MS,
       standing: write.isUnchecked ? 'unchecked' : 'checked',
+      describesPredecessors: this.deps.hasFormat(FIRST_WITH_PREDECESSORS),
     };
   }
 
