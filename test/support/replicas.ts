@@ -13,7 +13,7 @@ import { openTestStore } from './storage.ts';
 export function plainVersions(
   until: Timestamp = NO_TIMESTAMP,
   nowMs = () => 0,
-): Pick<ReplicasDeps, 'versions' | 'lwwUntil' | 'lwwProof' | 'nowMs' | 'safeActor' | 'writingActor'> {
+): Pick<ReplicasDeps, 'versions' | 'lwwUntil' | 'lwwProof' | 'nowMs' | 'hasFormat' | 'safeActor' | 'writingActor'> {
   const lwwUntil = () => until;
   let last = NO_TIMESTAMP;
   const hlc = {
@@ -34,6 +34,7 @@ export function plainVersions(
     lwwUntil,
     lwwProof: { until: lwwUntil, request: () => {} },
     nowMs,
+    hasFormat: () => true,
     safeActor: () => undefined,
     writingActor: () => undefined,
   };

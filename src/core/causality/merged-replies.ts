@@ -1,9 +1,10 @@
 import { invariant } from '../invariant.ts';
+import { filtered } from '../lists.ts';
 import { type Container, EMPTY_CONTAINER, hasSibling, merge, sameSiblings } from './container.ts';
 import type { Dot } from './dot.ts';
 import { type DotSet, dotSetOf, dotsIn, EMPTY_DOTS, hasDot, isSubset, union } from './dot-set.ts';
 import { addVersions, omittedDot } from './partial-container.ts';
-import { dotsOfSiblings } from './sibling-list.ts';
+import { dotsOfSiblings, NO_SIBLINGS, type Siblings } from './sibling-list.ts';
 
 /** Writes that a reply's context covers but its siblings do not show, and that other replicas may lack. */
 export interface HiddenWrites {
@@ -49,6 +50,7 @@ export class MergedReplies<N> {
   private dots: readonly Dot[] = NO_DOTS;
   private hinted = EMPTY_DOTS;
   private merged = EMPTY_CONTAINER;
+  private differing = NO_SIBLINGS;
 
   get container(): Container {
     return this.merged;
@@ -57,6 +59,11 @@ export class MergedReplies<N> {
   /** The dots known to be writes to this key: `D` above. */
   get keyDots(): readonly Dot[] {
     return this.dots;
+  }
+
+  /** The siblings that a reply has shown, and that {@link container} lacks, since another reply has replaced them. */
+  get replaced(): Siblings {
+    return filtered(this.differing, ({ dot }) => !hasSibling(this.merged, dot));
   }
 
   /** In the order of the replies. */
@@ -112,6 +119,7 @@ export class MergedReplies<N> {
     if (!sameSiblings(merged, reply)) {
       this.noteDots(dotsOfSiblings(merged.siblings));
       this.noteDots(dotsOfSiblings(reply.siblings));
+      this.differing = [...this.differing, ...merged.siblings, ...reply.siblings];
       return addVersions(merge(merged, reply), reply);
     }
     // The siblings are equal, so only the context can grow.

@@ -13,9 +13,9 @@ export const IS_CRDT_ENTRY = 8;
 export const IS_LINEARIZABLE = 16;
 /** Legacy: unset before 0.4.0, and in linearizable versions before 0.5.0. See ../versions/legacy-receipts.ts. */
 export const HAS_TIMESTAMPS = 32;
-/** The put has read a majority. Without `HAS_RANK`, that was one of all owners. */
+/** The put or delete has read a majority. Without `HAS_RANK`, that was one of all owners. */
 export const HAS_READ_MAJORITY = 64;
-/** The rank and the zone of that majority come last in the head. */
+/** The rank comes last in the head, with the zone of that majority, or else with the winner that was replaced. */
 export const HAS_RANK = 128;
 /** Only in linearizable versions: their `Origins` come last in the head. */
 export const HAS_ORIGINS = 128;

@@ -1,6 +1,6 @@
 import type { Timestamp } from '../causality/timestamp.ts';
 import type { EncodedReceipt } from '../versions/receipt.ts';
-import { encodeVersion, NO_CONTENT } from '../versions/version.ts';
+import { encodeVersion, NO_CONTENT, type Winner } from '../versions/version.ts';
 
 interface Timestamped {
   readonly timestamp: Timestamp;
@@ -14,10 +14,11 @@ interface ReceiptTombstone {
   readonly rank: Timestamp;
   readonly receipts: readonly EncodedReceipt[];
   readonly expiresMs: number;
+  readonly replacedWinner?: Winner;
 }
 
 /**
- * A tombstone that only keeps the receipts of a version that goes.
+ * A tombstone that only keeps the receipts of a version that goes, or its place as a winner.
  *
  * No client has deleted anything, so it must hide no survivor, even if the bucket is set to LWW later. So it has the
  * timestamp of the replaced version, or else the last one before those of all survivors.

@@ -7,12 +7,13 @@
  *
  * A value *loses* to a higher version if
  * 1. that version has the value's receipt: it is another copy of the write, or has replaced one; or
- * 2. both are blind puts that have read a majority of the same zones, and the value lacks that version's receipt.
+ * 2. both are blind writes that have read a majority of the same zones, and the value lacks that version's receipt. That
+ *    version may be a delete, or may have been replaced by now ({@link ./winners.ts}).
  *
- * So concurrent writes with a context stay siblings, and the highest version never loses.
+ * So concurrent writes with a context stay siblings, and the highest write never loses.
  *
  * Readers hide losers, and owners delete them with a write of their own. Why not just drop them? Another owner
- * may get the loser only after its winner was deleted. It would keep it, and both would have the same clock.
+ * may get the loser only after the receipt that hides it has gone. It would keep it, and both would have the same clock.
  */
 
 import { compareDots, type Dot } from '../causality/dot.ts';
@@ -24,8 +25,10 @@ import { receiptTombstone } from '../idempotency/receipt-tombstone.ts';
 import { hasReceipt, receiptsStillDue, withoutReceiptsOf } from '../idempotency/receipts.ts';
 import { isLinearizable } from '../versions/encoded-version.ts';
 import type { EncodedReceipt } from '../versions/receipt.ts';
+import { NO_RECEIPTS } from '../versions/receipt.ts';
 import { valuesIn } from '../versions/sibling-stats.ts';
 import { ownReceipt, type SiblingWithHead, withHead } from '../versions/version.ts';
+import { winnerOf } from './winners.ts';
 
 export const LOWEST_RANK = 1 as Timestamp;
 
@@ -56,7 +59,8 @@ export function losersAmong(values: Siblings): Siblings {
 
 /**
  * Undefined if no value loses. The delete also covers tombstones that only keep receipts which are no longer due, so
- * that a key with many racing writers does not grow. Those up to `lwwUntil` or with a touch have another job, and stay.
+ * that a key with many racing writers does not grow. Those up to `lwwUntil`, with a touch or with a winner have
+ * another job, and stay.
  */
 export function deleteOfLosers(values: Siblings, lwwUntil: Timestamp, nowMs: number): LosersDelete | undefined {
   if (values.length < 2) return undefined;
@@ -70,6 +74,7 @@ export function deleteOfLosers(values: Siblings, lwwUntil: Timestamp, nowMs: num
   const isSpent = (one: Ranked): boolean =>
     one.isTombstone &&
     one.touch === undefined &&
+    winnerOf(one.sibling, one) === undefined &&
     one.timestamp > lwwUntil &&
     !one.receipts.some((receipt) => due.has(receipt));
   const tombstones = losses.flatMap(({ loser, winner }) => {
@@ -100,12 +105,24 @@ function tombstoneBetween(
 /** The highest version to which a value loses. */
 function winnerOver(one: Ranked, ascending: readonly Ranked[]): Ranked | undefined {
   if (one.isTombstone) return undefined;
-  return ascending.slice(ascending.indexOf(one) + 1).findLast((higher) => losesTo(one, higher));
+  const place = ascending.indexOf(one);
+  return ascending.findLast((other, at) => {
+    if (at > place && (remembers(other, one) || losesRace(one, other))) return true;
+    const winner = one.majorityZone === undefined ? undefined : replacedWinnerOf(other);
+    return winner !== undefined && compareRanks(one, winner) < 0 && losesRace(one, winner);
+  });
 }
 
-function losesTo(one: Ranked, higher: Ranked): boolean {
-  if (remembers(higher, one)) return true;
-  return one.majorityZone !== undefined && one.majorityZone === higher.majorityZone && !remembers(one, higher);
+const losesRace = (one: Ranked, higher: Ranked): boolean =>
+  one.majorityZone !== undefined && one.majorityZone === higher.majorityZone && !remembers(one, higher);
+
+/** As far as its heir knows it. Without a receipt it has no name, which can only lower it among its equals. */
+function replacedWinnerOf(heir: Ranked): Ranked | undefined {
+  if (heir.replacedWinner === undefined) return undefined;
+  const { rank, majorityZone, dot } = heir.replacedWinner;
+  const receipt = ownReceipt(heir, dot);
+  const receipts = receipt === undefined ? NO_RECEIPTS : [receipt];
+  return { ...heir, sibling: { ...heir.sibling, dot }, rank, majorityZone, receipts };
 }
 
 function remembers(one: Ranked, other: Ranked): boolean {
@@ -127,6 +144,7 @@ function compareRanks(a: Ranked, b: Ranked): number {
 
 /**
  * Whether {@link tombstoneBetween} made it. Such a tombstone outranks its equals. A value that has become a tombstone
- * by expiry or under LWW still has its own receipt, and keeps its place in the order.
+ * by expiry or under LWW is still checked, or has its own receipt, and keeps its place in the order.
  */
-const isLosersTombstone = (one: Ranked): boolean => one.isTombstone && ownReceipt(one, one.sibling.dot) === undefined;
+const isLosersTombstone = (one: Ranked): boolean =>
+  one.isTombstone && one.majorityZone === undefined && ownReceipt(one, one.sibling.dot) === undefined;

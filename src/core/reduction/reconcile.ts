@@ -21,11 +21,15 @@ import type { Sibling, Siblings } from '../causality/sibling-list.ts';
 import type { Timestamp } from '../causality/timestamp.ts';
 import { hasTouch } from '../causality/touch.ts';
 import { tombstonesOfOrphans } from '../idempotency/orphaned-receipts.ts';
+import { filtered } from '../lists.ts';
 import { deleteOfLosers, rankedValuesIn } from '../races/rank.ts';
 import { withSharedTouches } from '../races/shared-touches.ts';
+import { tombstonesOfWinners } from '../races/winner-remnants.ts';
+import { FIRST_WITH_RANKED_DELETES } from '../races/winners.ts';
 import { isPlain } from '../versions/encoded-version.ts';
 import { LWW_FOREVER } from '../versions/kind.ts';
 import { valuesIn } from '../versions/sibling-stats.ts';
+import { areLinearizable } from './linearizable.ts';
 import { lacksValueOf, reducedUntil } from './reduction.ts';
 
 /** What an owner knows beside the key's siblings. Most merges need only the clock, so the rest is asked on demand. */
@@ -36,6 +40,8 @@ export interface OwnerFacts {
   /** The same, as far as it is proven (rule drop-on-proof). */
   provenLwwUntil(): Timestamp;
   nowMs(): number;
+  /** Whether the owner's data folder has this format or a later one. */
+  hasFormat(format: number): boolean;
   /** The actor for writes that a merge must not omit, even while the owner catches up. */
   safeActor(): Actor | undefined;
   /** The actor for writes that can wait. */
@@ -106,8 +112,9 @@ function deleteLateTouch(change: PendingChange, facts: OwnerFacts): PendingChang
 }
 
 /**
- * Keeps what a merge would lose of either side: receipts that nothing else has (rule idempotent-retries), and the touch
- * of a put's other copy (rule latest-touch-wins). Undefined if that takes a write, and the owner has no actor.
+ * Keeps what a merge would lose: receipts that nothing else has (rule idempotent-retries), the touch of a put's other
+ * copy (rule latest-touch-wins), and the place of this owner's winner (rule deletes-are-ranked). Undefined if that takes
+ * a write, and the owner has no actor.
  */
 export function keepRemnants(
   change: PendingChange,
@@ -115,12 +122,13 @@ export function keepRemnants(
   theirs: Siblings,
   facts: OwnerFacts,
 ): PendingChange | undefined {
-  if (!mine.some(mayLeaveRemnant) && !theirs.some(mayLeaveRemnant)) return change;
+  const ofWinners = tombstonesOfReplacedWinners(mine, change.stored, facts);
+  if (ofWinners.length === 0 && !mine.some(mayLeaveRemnant) && !theirs.some(mayLeaveRemnant)) return change;
   const sides = [...valuesIn(mine), ...valuesIn(theirs)];
   const siblings = withSharedTouches(change.stored.siblings, sides, () => facts.lwwUntil() === LWW_FOREVER);
   const stored = { ...change.stored, siblings };
   const gone = sides.filter(({ dot }) => !hasSibling(stored, dot));
-  const versions = tombstonesOfOrphans(gone, siblings, facts.nowMs());
+  const versions = [...tombstonesOfOrphans(gone, siblings, facts.nowMs()), ...ofWinners];
   if (versions.length === 0 && sameSiblings(stored, change.stored)) return change;
   const actor = facts.safeActor();
   if (actor === undefined) return undefined;
@@ -129,6 +137,14 @@ export function keepRemnants(
 
 const mayLeaveRemnant = ({ version }: Sibling): boolean => !isPlain(version) || hasTouch(version);
 
+/** Under LWW, timestamps decide instead. A linearizable version replaces all others for good. */
+function tombstonesOfReplacedWinners(before: Siblings, after: Container, facts: OwnerFacts): readonly Uint8Array[] {
+  const gone = filtered(valuesIn(before), ({ dot }) => !hasSibling(after, dot));
+  const tombstones = gone.length === 0 ? NONE : tombstonesOfWinners(gone, valuesIn(after.siblings), facts.nowMs());
+  if (tombstones.length === 0 || areLinearizable(after.siblings)) return NONE;
+  return facts.hasFormat(FIRST_WITH_RANKED_DELETES) && facts.lwwUntil() !== LWW_FOREVER ? tombstones : NONE;
+}
+
 /** Deletes the values that lose by their rank (rule ranked-races). They stay hidden while the owner may not write. */
 function deleteRaceLosers(change: PendingChange, facts: OwnerFacts): PendingChange {
   if (change.stored.siblings.length < 2) return change;
@@ -136,7 +152,10 @@ function deleteRaceLosers(change: PendingChange, facts: OwnerFacts): PendingChan
   const losers = deleteOfLosers(values, facts.lwwUntil(), facts.nowMs());
   const actor = losers && facts.writingActor();
   if (losers === undefined || actor === undefined) return change;
-  return addOwnWrite(change, { reason: 'race', actor, covered: losers.covered, versions: losers.tombstones }, facts);
+  const { covered, tombstones } = losers;
+  const left = replaceCovered(change.stored, facts.causalClock, dotSetOf(covered), NONE);
+  const versions = [...tombstones, ...tombstonesOfReplacedWinners(values, left, facts)];
+  return addOwnWrite(change, { reason: 'race', actor, covered, versions }, facts);
 }
 
 /**

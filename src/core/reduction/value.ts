@@ -5,6 +5,7 @@ import type { Touch } from '../causality/touch.ts';
 import { RECEIPTS_MS } from '../idempotency/receipt-quotas.ts';
 import { areReceiptsInherited } from '../idempotency/receipts.ts';
 import { losersAmong } from '../races/rank.ts';
+import { hasAllLosers, winnerEndMs, winnerIn, winnerOf } from '../races/winners.ts';
 import { TIMEOUT_MS_MAX } from '../timeout.ts';
 import { type ExpiryResult, type IsStable, LWW_FOREVER, type SiblingKind } from '../versions/kind.ts';
 import {
@@ -63,8 +64,8 @@ function permanent(siblings: Siblings): Siblings {
   return all.filter((one) => one === last || !one.isOrdered).map(({ sibling }) => sibling);
 }
 
-function masksOlder({ version }: Sibling, lwwUntil: Timestamp): boolean {
-  return lwwUntil !== NO_TIMESTAMP && timestampOf(version) <= lwwUntil;
+function masksOlder(sibling: Sibling, lwwUntil: Timestamp): boolean {
+  return (lwwUntil !== NO_TIMESTAMP && timestampOf(sibling.version) <= lwwUntil) || winnerIn(sibling) !== undefined;
 }
 
 const isEarlier = (one: SiblingWithHead, other: SiblingWithHead): boolean =>
@@ -82,6 +83,7 @@ function compareTimestamps(a: SiblingWithHead, b: SiblingWithHead): number {
  *   last one.
  * - A tombstone that hides an older version stays as long as that. If the older version has no order, only a write that
  *   covers both ends this.
+ * - A winner leaves a tombstone until all its losers have arrived, and have gone (rule deletes-are-ranked).
  * - An expired value leaves a tombstone while this replica may have missed a touch (rule latest-touch-wins). Without
  *   its sibling, the value would count as deleted, and the other owners would drop it too.
  */
@@ -103,9 +105,13 @@ function withoutExpired(
     const touch = head.touch ?? (hasTouches ? { timestamp: NO_TIMESTAMP, dot: sibling.dot } : undefined);
     if (head.expiresMs !== undefined && !head.isTombstone && head.receipts.length > 0)
       return [tombstoneOf(sibling, touch, head.expiresMs + RECEIPTS_MS)];
+    const { rank } = winnerOf(sibling, head) ?? {};
+    if (rank !== undefined && !head.isTombstone && winnerEndMs(rank) > nowMs)
+      return [tombstoneOf(sibling, touch, winnerEndMs(rank))];
+    const awaitsLosers = rank !== undefined && (!hasAllLosers(rank, isStable) || losersAmong(siblings).length > 0);
     const wasTouched = head.touch !== undefined && head.touch.timestamp !== NO_TIMESTAMP;
     const awaitsTouch = (hasTouches || wasTouched) && mayHaveMissedTouch(head, isStable);
-    if (sibling !== masking && !awaitsTouch && canDrop(head, lwwUntil, isStable)) return [];
+    if (sibling !== masking && !awaitsTouch && !awaitsLosers && canDrop(head, lwwUntil, isStable)) return [];
     if (sibling !== masking || willBeAlone) {
       blockedSinceMs = Math.min(blockedSinceMs ?? nowMs, head.expiresMs ?? timestampMs(head.timestamp));
     }

@@ -13,6 +13,12 @@ const anyReceipt = fc
   .record({ idempotencyKey: fc.string(), tag: fc.nat(), dot: anyDot, timestamp: anyTimestamp })
   .map(EncodedReceipt.of);
 
+const anyWinner = fc.record({
+  rank: anyTimestamp.filter((rank) => rank > 0),
+  majorityZone: fc.constantFrom(ALL_ZONES, 'rome'),
+  dot: anyDot,
+});
+
 const anyVersion: fc.Arbitrary<Version> = fc
   .record({
     value: fc.uint8Array({ maxLength: 300, size: 'max' }),
@@ -28,11 +34,12 @@ const anyVersion: fc.Arbitrary<Version> = fc
     roundSize: fc.nat(),
     rank: fc.option(anyTimestamp, { nil: undefined }),
     majorityZone: fc.constantFrom(undefined, ALL_ZONES, 'rome'),
+    winner: fc.option(anyWinner, { nil: undefined }),
   })
-  .map(({ rank, majorityZone, ...version }) =>
+  .map(({ rank, majorityZone, winner, ...version }) =>
     version.written === undefined
-      ? { ...version, rank: rank ?? version.timestamp, majorityZone }
-      : { ...version, rank: version.timestamp, majorityZone: undefined },
+      ? { ...version, rank: rank ?? version.timestamp, majorityZone, replacedWinner: majorityZone ? undefined : winner }
+      : { ...version, rank: version.timestamp, majorityZone: undefined, replacedWinner: undefined },
   )
   .map((version) =>
     version.written === undefined || version.receipts.length === 0 ? { ...version, roundSize: 1 } : version,

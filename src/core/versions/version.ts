@@ -1,5 +1,5 @@
 import { ByteReader, ByteWriter, DecodeError, tryDecode } from '../bytes.ts';
-import { type Dot, sameDot } from '../causality/dot.ts';
+import { type Dot, readDot, sameDot, writeDot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../causality/timestamp.ts';
 import { readTouch, type Touch, writeTouch } from '../causality/touch.ts';
@@ -56,8 +56,17 @@ export interface VersionHead {
   readonly crdtTag: CrdtTag | undefined;
   /** Its place in the order that decides between racing writes ({@link ../races/rank.ts}). Mostly the timestamp. */
   readonly rank: Timestamp;
-  /** For a blind put that has read a majority: the zone of that majority, or {@link ALL_ZONES}. */
+  /** For a blind put or delete that has read a majority: the zone of that majority, or {@link ALL_ZONES}. */
   readonly majorityZone: string | undefined;
+  /** For any other version: the highest of those that it has replaced, directly or not. Since folder format 10. */
+  readonly replacedWinner: Winner | undefined;
+}
+
+/** The place of a checked put or delete in the order of racing writes ({@link ../races/winners.ts}). */
+export interface Winner {
+  readonly rank: Timestamp;
+  readonly majorityZone: string;
+  readonly dot: Dot;
 }
 
 /** No zone has this name. */
@@ -93,18 +102,18 @@ export const NO_CONTENT: Pick<Version, 'value' | 'contentType' | 'meta'> = {
 const scratch = new ByteWriter();
 
 /** A version to be encoded: always ordered, and a CRDT entry only where it says so. */
-export type NewVersion = Omit<Version, 'isOrdered' | 'crdtTag' | 'roundSize' | 'rank' | 'majorityZone'> & {
-  readonly rank?: Timestamp | undefined;
-  readonly majorityZone?: string | undefined;
-  readonly crdtTag?: CrdtTag | undefined;
-  readonly roundSize?: number;
+export type NewVersion = Omit<Version, 'isOrdered' | OptionalField> & {
+  readonly [Field in OptionalField]?: Version[Field] | undefined;
 };
+
+type OptionalField = 'crdtTag' | 'roundSize' | 'rank' | 'majorityZone' | 'replacedWinner';
 
 /** Encodes in the newest format. An encoded version is never empty. */
 export function encodeVersion(version: NewVersion): Uint8Array {
   const { timestamp, written, expiresMs, touch, isTombstone, crdtTag, rank = timestamp, majorityZone } = version;
-  const { receipts, roundSize = 1, origins, receiptChunk, contentType, meta, value } = version;
-  const hasRank = written === undefined && (rank !== timestamp || (majorityZone ?? ALL_ZONES) !== ALL_ZONES);
+  const { receipts, roundSize = 1, origins, receiptChunk, replacedWinner, contentType, meta, value } = version;
+  const isUsual = rank === timestamp && (majorityZone ?? ALL_ZONES) === ALL_ZONES && replacedWinner === undefined;
+  const hasRank = written === undefined && !isUsual;
   const out = scratch.reset().u8(touch === undefined ? FORMAT : FORMAT_WITH_TOUCH);
   out.u8(
     (expiresMs === undefined ? 0 : EXPIRES) |
@@ -124,7 +133,8 @@ export function encodeVersion(version: NewVersion): Uint8Array {
   if (receiptChunk !== undefined) out.bytes(receiptChunk);
   if (receipts.length > 0) writeReceipts(written === undefined ? out : out.varint(roundSize), receipts);
   if (crdtTag !== undefined) out.u8(CRDT_TAGS.indexOf(crdtTag));
-  if (hasRank) out.varint(rank).string(majorityZone ?? '');
+  if (hasRank && majorityZone !== undefined) out.varint(rank).string(majorityZone);
+  else if (hasRank) writeWinner(out.varint(rank), replacedWinner);
   if (origins !== undefined) out.bytes(origins);
   out.string(contentType).varint(meta.length);
   for (const [name, text] of meta) out.string(name).string(text);
@@ -154,6 +164,7 @@ export function decodeVersion(bytes: Uint8Array, receiptsMax = Number.POSITIVE_I
     receiptChunk: head.receiptChunk,
     rank,
     majorityZone,
+    replacedWinner: head.replacedWinner,
     contentType,
     meta,
     value: source.rest(),
@@ -238,8 +249,8 @@ export interface SiblingWithHead
 export function withHead(sibling: Sibling): SiblingWithHead {
   const head = headWithReceipts(sibling.version);
   // V8 copies the fields of a spread one by one, which takes longer than reading the head.
-  const { timestamp, isOrdered, expiresMs, touch, isTombstone, rank, majorityZone, receipts } = head;
-  return { sibling, timestamp, isOrdered, expiresMs, touch, isTombstone, rank, majorityZone, receipts };
+  const { timestamp, isOrdered, expiresMs, touch, isTombstone, rank, majorityZone, replacedWinner, receipts } = head;
+  return { sibling, timestamp, isOrdered, expiresMs, touch, isTombstone, rank, majorityZone, replacedWinner, receipts };
 }
 
 /** The dot by which clients know a linearizable write. It stays when the version is proposed again with another dot. */
@@ -275,8 +286,10 @@ function readHead(source: ByteReader, receiptsMax = Number.POSITIVE_INFINITY): H
   const isTombstone = (flags & IS_TOMBSTONE) !== 0;
   const hasRank = written === undefined && (flags & HAS_RANK) !== 0;
   const rank = hasRank ? (source.varint() as Timestamp) : timestamp;
-  const zone = hasRank ? source.string() : ALL_ZONES;
-  const majorityZone = written !== undefined || (flags & HAS_READ_MAJORITY) === 0 ? undefined : zone;
+  const isChecked = written === undefined && (flags & HAS_READ_MAJORITY) !== 0;
+  const zone = hasRank && isChecked ? source.string() : ALL_ZONES;
+  const majorityZone = isChecked ? zone : undefined;
+  const replacedWinner = hasRank && !isChecked ? readWinner(source) : undefined;
   const origins = written !== undefined && (flags & HAS_ORIGINS) !== 0 ? source.bytes() : undefined;
   return {
     timestamp,
@@ -292,7 +305,19 @@ function readHead(source: ByteReader, receiptsMax = Number.POSITIVE_INFINITY): H
     roundSize,
     rank,
     majorityZone,
+    replacedWinner,
   };
+}
+
+/** No winner has the rank 0, so that stands for none. */
+function writeWinner(out: ByteWriter, winner: Winner | undefined): void {
+  out.varint(winner?.rank ?? NO_TIMESTAMP);
+  if (winner !== undefined) writeDot(out.string(winner.majorityZone), winner.dot);
+}
+
+function readWinner(source: ByteReader): Winner | undefined {
+  const rank = source.varint() as Timestamp;
+  return rank === NO_TIMESTAMP ? undefined : { rank, majorityZone: source.string(), dot: readDot(source) };
 }
 
 function readCrdtTag(source: ByteReader): CrdtTag {
@@ -317,4 +342,5 @@ const UNKNOWN_HEAD: HeadWithReceipts = {
   roundSize: 1,
   rank: NO_TIMESTAMP,
   majorityZone: undefined,
+  replacedWinner: undefined,
 };

@@ -2,7 +2,10 @@
 
 import { type ByteReader, ByteWriter, tryDecode } from '../../core/bytes.ts';
 import { decodeContainer } from '../../core/causality/container.ts';
+import type { Sibling } from '../../core/causality/sibling-list.ts';
 import { type Epoch, epoch, type ObjectKey, objectKey, partition } from '../../core/ids.ts';
+import { winnerIn } from '../../core/races/winners.ts';
+import { withHead } from '../../core/versions/version.ts';
 import { StoreError } from '../../platform/contracts/errors.ts';
 import type { StoredObject } from '../../platform/contracts/ports.ts';
 import type { RequestHandler } from '../../platform/rpc/incoming.ts';
@@ -46,7 +49,7 @@ function firstKey({ store, hints, currentView }: CoordinatorDeps, bucket: string
     for (let after = first; ; ) {
       const [found] = store.scanOutlines(partition(index), after, { limit: 1, withTombstones: true });
       if (!found?.key.startsWith(first)) break;
-      if (!isOnlyContext(found)) return found.key;
+      if (!isHarmless(found)) return found.key;
       after = found.key;
     }
   }
@@ -56,9 +59,17 @@ function firstKey({ store, hints, currentView }: CoordinatorDeps, bucket: string
   return undefined;
 }
 
-/** A read of a deleted key may leave its context until the owners' clocks agree. It has no value, so it is harmless. */
-const isOnlyContext = ({ object }: StoredObject): boolean =>
-  object !== undefined && tryDecode(() => decodeContainer(object))?.siblings.length === 0;
+/**
+ * A read of a deleted key may leave its context until the owners' clocks agree, and a delete its place among racing
+ * puts. Neither can become a value again, and a linearizable version replaces both.
+ */
+const isHarmless = ({ object }: StoredObject): boolean =>
+  object !== undefined && tryDecode(() => decodeContainer(object))?.siblings.every(keepsOnlyWinner) === true;
+
+function keepsOnlyWinner(sibling: Sibling): boolean {
+  const { isTombstone, touch, receipts } = withHead(sibling);
+  return isTombstone && touch === undefined && receipts.length === 0 && winnerIn(sibling) !== undefined;
+}
 
 /** The key that the node has; undefined if it has none. */
 function readReply(source: ByteReader): string | undefined {

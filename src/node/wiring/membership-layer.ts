@@ -48,6 +48,7 @@ export function createMembershipLayer(config: ClusterConfig, self: NodeId, ports
     logger,
     currentView,
     confirmView,
+    hasFormat: (format: number) => membership.folder.hasFormat(format),
     servingState,
     properties: membership.properties,
     detector,

@@ -89,7 +89,7 @@ function createReplicas({ config, ports, membership, common, nowMs }: NodeBase, 
     lwwUntil: lwwUntilOf,
     receiptMs: config.timeouts.idempotencyMs,
     objectBytes: config.limits.objectBytes,
-    hasFormat: (format) => membership.folder.hasFormat(format),
+    hasFormat: common.hasFormat,
     withoutSpent,
   });
   const replicas = new Replicas({

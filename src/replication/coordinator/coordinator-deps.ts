@@ -32,6 +32,8 @@ export interface ClusterDeps {
   readonly currentView: () => MembershipView | undefined;
   readonly noViewReason: () => string;
   readonly upgradeObstacle: () => UpgradeObstacle | undefined;
+  /** Whether this node's data folder has this format or a later one. */
+  readonly hasFormat: (format: number) => boolean;
   readonly partitionOf: (key: ObjectKey) => Partition;
   /** The MAC of context tokens under the cluster's secret. */
   readonly tokenMac: (view: MembershipView) => TokenMac;

@@ -1,6 +1,7 @@
 import type { Container } from '../../../core/causality/container.ts';
 import { runCount } from '../../../core/causality/dot-set.ts';
 import { MergedReplies } from '../../../core/causality/merged-replies.ts';
+import type { Siblings } from '../../../core/causality/sibling-list.ts';
 import type { Member } from '../../../core/cluster/cluster-state.ts';
 import { GAPS_MAX } from '../../../core/contexts/context-token.ts';
 import { invariant } from '../../../core/invariant.ts';
@@ -26,6 +27,8 @@ import { WriteBack } from './write-back.ts';
 export interface ReadOutcome {
   /** The merge of the replies, filled. */
   readonly container: Container;
+  /** See {@link MergedReplies.replaced}. */
+  readonly replaced: Siblings;
   readonly quorum: QuorumReport;
 }
 
@@ -250,7 +253,7 @@ export class ReadMachine implements Machine<ReadMessage, ReadReply, ReadOutcome>
     const { owners, fallbacks } = this.quorum.tally;
     const { read, hedged, timings } = this;
     const quorum = { required: requiredBy(read.requirements), owners, fallbacks, hedged, epoch: read.epoch, timings };
-    return this.end({ kind: 'respond', result: { container, quorum } });
+    return this.end({ kind: 'respond', result: { container, replaced: this.replies.replaced, quorum } });
   }
 
   private fail(error: StoreError): Effects {

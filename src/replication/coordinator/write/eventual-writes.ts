@@ -7,6 +7,7 @@ import { NO_FACTS } from '../../../core/contexts/context-facts.ts';
 import { type OpenedContext, openContext, sealContext } from '../../../core/contexts/context-token.ts';
 import { onlyRemoves } from '../../../core/crdt/operation.ts';
 import { type NodeId, type ObjectKey, objectKey } from '../../../core/ids.ts';
+import { FIRST_WITH_RANKED_DELETES } from '../../../core/races/winners.ts';
 import { LWW_FOREVER } from '../../../core/versions/kind.ts';
 import type { EncodedReceipt } from '../../../core/versions/receipt.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
@@ -210,6 +211,7 @@ export function checkedTask(
     isBatched,
     batchSize,
     isLww,
+    ranksDeletes: !isLww && deps.hasFormat(FIRST_WITH_RANKED_DELETES),
     r,
     isForwarded: false,
     arrivedAt,

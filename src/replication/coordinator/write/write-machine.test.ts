@@ -71,6 +71,7 @@ class Put {
         arrivedAt: NO_TIMESTAMP,
         batchSize: 0,
         isLww,
+        ranksDeletes: !isLww,
         r,
         readAt: undefined,
         timeoutMs: 2000,

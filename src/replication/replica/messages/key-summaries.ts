@@ -7,6 +7,7 @@ import { contextWithout, coverable, decodeEntries } from '../../../core/crdt/ent
 import { NO_STATES } from '../../../core/crdt/sum-states.ts';
 import { receiptsOf } from '../../../core/idempotency/receipts.ts';
 import type { ObjectKey } from '../../../core/ids.ts';
+import { highestWinnerIn } from '../../../core/races/winners.ts';
 import { lastTimestamp } from '../../../core/reduction/reduction.ts';
 import { hasCrdtEntries } from '../../../core/versions/encoded-version.ts';
 import { LWW_FOREVER } from '../../../core/versions/kind.ts';
@@ -91,7 +92,8 @@ export class KeySummaries {
     const needsSums = values !== siblings && (purpose === 'delete' || purpose === 'remove field');
     // Visiting every entry of a large set would cost more than the operation.
     const ofEntries = values === siblings ? NO_TIMESTAMP : statsOf(siblings).crdtTimestamp;
-    const latest = Math.max(lastTimestamp(values), ofEntries) as Timestamp;
+    // A tombstone that only keeps a winner's place may have an earlier timestamp.
+    const latest = Math.max(lastTimestamp(values), ofEntries, highestWinnerIn(values)?.rank ?? 0) as Timestamp;
     return {
       context: replaceableBy(purpose, filled),
       timestamp: isOperation(purpose) ? this.deps.hlc.next(latest) : this.timestampAfter(key, latest),

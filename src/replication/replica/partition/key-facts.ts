@@ -16,6 +16,8 @@ export interface KeyFactsDeps {
   readonly writingActor: (partition: Partition) => Actor | undefined;
   /** The wall clock that most nodes agree on. */
   readonly nowMs: () => number;
+  /** Whether this node's data folder has this format or a later one. */
+  readonly hasFormat: (format: number) => boolean;
 }
 
 interface Replica extends Pick<OwnerFacts, 'causalClock' | 'lastOwnCounter'> {
@@ -44,6 +46,10 @@ export class KeyFacts implements OwnerFacts {
 
   nowMs(): number {
     return this.deps.nowMs();
+  }
+
+  hasFormat(format: number): boolean {
+    return this.deps.hasFormat(format);
   }
 
   safeActor(): Actor | undefined {

@@ -60,7 +60,7 @@ export interface WriteToStore extends ForwardedWrite {
   readonly attempt?: AttemptKind | undefined;
   /** Default: the timestamp. */
   readonly rank?: Timestamp | undefined;
-  /** For a blind put that has read a majority: the zone of that majority, or `ALL_ZONES`. */
+  /** For a blind put or delete that has read a majority: the zone of that majority, or `ALL_ZONES`. */
   readonly majorityZone?: string | undefined;
   /** The context is what the node has read for the write: the client has sent none. */
   readonly isBlind?: boolean | undefined;

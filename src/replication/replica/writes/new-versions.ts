@@ -10,6 +10,7 @@ import { MISMATCH_DETAIL } from '../../../core/idempotency/mismatch.ts';
 import { RECEIPTS_MS, RETRIES_MAX } from '../../../core/idempotency/receipt-quotas.ts';
 import { hasRoomForRetry, receiptsOf, receiptWith } from '../../../core/idempotency/receipts.ts';
 import type { Partition } from '../../../core/ids.ts';
+import { FIRST_WITH_RANKED_DELETES, highestWinnerIn, winnerEndMs } from '../../../core/races/winners.ts';
 import { lastTimestamp, visible } from '../../../core/reduction/reduction.ts';
 import { hasCrdtEntries } from '../../../core/versions/encoded-version.ts';
 import { LWW_FOREVER } from '../../../core/versions/kind.ts';
@@ -86,7 +87,7 @@ export class NewVersions {
     timestamp: Timestamp,
     owned: Partition | undefined,
   ): Uint8Array | undefined {
-    const { nowMs, lwwUntil, withoutSpent } = this.deps;
+    const { nowMs, lwwUntil, withoutSpent, hasFormat } = this.deps;
     const { key, change, ttlMs, rank, majorityZone } = write;
     const isLww = lwwUntil(key) === LWW_FOREVER;
     // LWW losers leave their receipts in tombstones, which go once a later write has those. The receipt of a value is
@@ -101,9 +102,12 @@ export class NewVersions {
     const own = this.receiptFor(write, dot, timestamp);
     if (own?.isRetry) this.requireRoomForRetry(write, before);
     const receipts = own === undefined ? inherited : [own, ...inherited];
+    const isHeir = majorityZone === undefined && !isLww && hasFormat(FIRST_WITH_RANKED_DELETES);
+    const replacedWinner = isHeir ? highestWinnerIn(replaced) : undefined;
     const isTombstone = change.kind === 'delete';
-    if (isTombstone && receipts.length === 0 && timestamp > lwwUntil(key)) return undefined;
-    const lifeMs = isTombstone && receipts.length > 0 ? RECEIPTS_MS : ttlMs;
+    const winnerRank = majorityZone === undefined ? replacedWinner?.rank : timestamp;
+    const lifeMs = isTombstone ? tombstoneLifeMs(receipts, winnerRank) : ttlMs;
+    if (isTombstone && lifeMs === undefined && timestamp > lwwUntil(key)) return undefined;
     const { value, contentType, meta } = change.kind === 'put' ? change : NO_CONTENT;
     return encodeVersion({
       timestamp,
@@ -111,6 +115,7 @@ export class NewVersions {
       isTombstone,
       rank,
       majorityZone,
+      replacedWinner,
       receipts,
       value,
       contentType,
@@ -167,6 +172,12 @@ export class NewVersions {
       out.string('').u32(checksum32(encodeOperation(withRoundedNumbers(change.operation))));
     return checksum32(out.view()) >>> 0;
   }
+}
+
+/** A time to live or an expiry time, as for `expiryTimeMs`. Undefined if the tombstone has nothing to keep. */
+function tombstoneLifeMs(receipts: readonly EncodedReceipt[], winnerRank: Timestamp | undefined): number | undefined {
+  if (receipts.length > 0) return RECEIPTS_MS;
+  return winnerRank === undefined ? undefined : winnerEndMs(winnerRank);
 }
 
 function inheritedReceipts(
