@@ -20,6 +20,9 @@
  *    (rule replace-only-seen); a blind write, one without a context, removes all. The new context has the dots of the
  *    old one, those of the client's, the new dot, and no others.
  *
+ * A page of marks is the exception to laws 2 and 4: no context covers it, so a container may omit it. A replica takes it
+ * unless its clock has the dot.
+ *
  * Sources: Goncalves et al., "DottedDB: Anti-Entropy without Merkle Trees, Deletes without Tombstones" (SRDS 2017), 4;
  * "Concise Server-Wide Causality Management for Eventually Consistent Data Stores" (DAIS 2015), 4.
  */
@@ -43,6 +46,7 @@ import {
 } from './dot-set.ts';
 import { dotsOfSiblings, lowerBound, replaced, type Sibling, type Siblings, siblingsIn } from './sibling-list.ts';
 import { compareCopies, mayBeLaterCopy } from './touch.ts';
+import { isMarkPage } from './version-flags.ts';
 
 export interface Container {
   /** Ascending by dot. */
@@ -71,11 +75,18 @@ export const merge = (a: Container, b: Container): Container => mergeStripped(a,
 
 /** Merges as if `a` were filled with the clock, which it only looks dots up in: a clock may have many gaps. */
 function mergeStripped(a: Container, causalClock: DotSet, b: Container): Container {
-  const removed = filtered(siblingsIn(a.siblings, b.context), ({ dot }) => !hasSibling(b, dot));
-  const added = filtered(b.siblings, ({ dot }) => !hasSeen(a, causalClock, dot) && !hasSibling(a, dot));
+  const removed = filtered(coveredIn(a.siblings, b.context), ({ dot }) => !hasSibling(b, dot));
+  const isKnown = (one: Sibling): boolean =>
+    isMarkPage(one) ? hasDot(causalClock, one.dot) : hasSeen(a, causalClock, one.dot);
+  const added = filtered(b.siblings, (one) => !isKnown(one) && !hasSibling(a, one.dot));
   const siblings = withLaterCopies(replaced(a.siblings, removed, added), b.siblings);
   return { siblings, context: union(a.context, b.context) };
 }
+
+const coveredIn = (siblings: Siblings, context: DotSet): Siblings => withoutMarkPages(siblingsIn(siblings, context));
+
+export const withoutMarkPages = (siblings: Siblings): Siblings =>
+  siblings.some(isMarkPage) ? siblings.filter((one) => !isMarkPage(one)) : siblings;
 
 /** Whether a stripped container shows the effect of a write. */
 export const hasSeen = ({ context }: Container, causalClock: DotSet, dot: Dot): boolean =>
@@ -118,7 +129,7 @@ export function coordinateWrite(
 
 /** Replaces the siblings that `covered` has by new ones, which ascend. */
 export function replaceCovered(stored: Container, causalClock: DotSet, covered: DotSet, added: Siblings): Container {
-  const siblings = replaced(stored.siblings, siblingsIn(stored.siblings, covered), added);
+  const siblings = replaced(stored.siblings, coveredIn(stored.siblings, covered), added);
   return strip({ siblings, context: union(stored.context, covered) }, causalClock);
 }
 

@@ -33,6 +33,7 @@ import {
   without,
 } from '../causality/dot-set.ts';
 import { lowerBound } from '../causality/sibling-list.ts';
+import { isMarkPage } from '../causality/version-flags.ts';
 import { outlivesValue } from '../crdt/entries.ts';
 import { RECEIPTS_KEPT } from '../idempotency/receipt-quotas.ts';
 import { bisect } from '../lists.ts';
@@ -76,7 +77,7 @@ function coverableAfter(seen: DotSet, { siblings, context }: Container): DotSet 
   for (let sibling = siblings[0]; sibling !== undefined; ) {
     const { actor, counter } = sibling.dot;
     const seenUpTo = contiguousUpTo(seen, sibling.dot);
-    if (seenUpTo === 0 && !outlivesValue(sibling)) return [];
+    if (seenUpTo === 0 && !outlivesValue(sibling) && !isMarkPage(sibling)) return [];
     if (seenUpTo === 0) spared.push(sibling.dot);
     sibling = siblings[lowerBound(siblings, { actor, counter: Math.max(counter, seenUpTo) + 1 })];
   }

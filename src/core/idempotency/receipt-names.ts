@@ -12,7 +12,12 @@ export class ReceiptNames {
     for (const receipt of receipts) this.add(receipt);
   }
 
+  get size(): number {
+    return this.first.length + (this.others?.size ?? 0);
+  }
+
   add(receipt: EncodedReceipt): void {
+    if (this.first.some((one) => one.isSameWrite(receipt))) return;
     if (this.first.length < COMPARED_MAX) this.first.push(receipt);
     else {
       this.others ??= new Set();

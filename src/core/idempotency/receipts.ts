@@ -7,7 +7,7 @@
  *
  * An earlier attempt of a write may be stored at an owner that is paused or cut off, and arrive after any number of later
  * writes. So the receipt of a retry has a *mark*, which keeps it for 10 minutes however many others follow it
- * (rule retries-stay-remembered). `./receipt-quotas.ts` has the limits.
+ * (rule retries-stay-remembered). `./receipt-quotas.ts` has the limits, and `./mark-pages.ts` keeps many marks apart.
  *
  * Why does a write inherit these receipts even after that time? The owner with the earlier attempt may bring it any time
  * later. Without the receipt, it would be a sibling, or outlive a delete. So while the quota has room, a write omits only
@@ -23,23 +23,26 @@
  * than all others, in the order in which their siblings list them.
  */
 
+import { withoutMarkPages } from '../causality/container.ts';
 import { sameDot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
+import { isMarkPage } from '../causality/version-flags.ts';
 import { isPlain } from '../versions/encoded-version.ts';
 import { withTimestamp } from '../versions/legacy-receipts.ts';
 import { type EncodedReceipt, NO_RECEIPTS } from '../versions/receipt.ts';
-import { type HeadWithReceipts, headWithReceipts, ownReceipt, withHead } from '../versions/version.ts';
+import { type HeadWithReceipts, headOf, headWithReceipts, ownReceipt, withHead } from '../versions/version.ts';
+import { markNamed, marksIn, PAGE_MARKS } from './mark-pages.ts';
 import { ReceiptNames } from './receipt-names.ts';
 import { compareReceipts, isRecentRetry, RECEIPTS_KEPT, RETRIES_MAX, ReceiptQuotas } from './receipt-quotas.ts';
 
-export interface ReceiptHolder extends Pick<HeadWithReceipts, 'timestamp' | 'receipts'> {
+export interface ReceiptHolder extends Pick<HeadWithReceipts, 'timestamp' | 'receipts' | 'marks'> {
   readonly sibling: Pick<Sibling, 'dot'>;
 }
 
 /** The receipts that a write inherits from the siblings that it replaces. `seen` are those in the client's context. */
 export function receiptsOf(siblings: readonly Sibling[], seen = NO_RECEIPTS): readonly EncodedReceipt[] {
   if (seen.length === 0 && siblings.every(({ version }) => isPlain(version))) return NO_RECEIPTS;
-  const heads = siblings.map(withHead);
+  const heads = withoutMarkPages(siblings).map(withHead);
   const missing = withoutReceiptsOf(heads, seen);
   const [first] = heads;
   if (first === undefined || heads.length > 1 || missing.length > 0)
@@ -70,11 +73,26 @@ export const receiptsStillDue = (holders: readonly ReceiptHolder[]): ReceiptName
   new ReceiptNames(latestReceipts(holders.map(timestamped), new ReceiptQuotas(1)));
 
 /** Whether the key may remember one more retry. `seen` are the receipts that the retry brings along. */
-export const hasRoomForRetry = (
+export function hasRoomForRetry(siblings: readonly Sibling[], seen: readonly EncodedReceipt[], nowMs: number): boolean {
+  const all = [...receiptsOf(siblings, seen), ...siblings.flatMap(({ version }) => marksIn(headOf(version)))];
+  return (
+    all.length < RETRIES_MAX || new ReceiptNames(all.filter((one) => isRecentRetry(one, nowMs))).size < RETRIES_MAX
+  );
+}
+
+/** Divides a write's inherited receipts into those for its version, and those for a new page of marks. */
+export function sealMarks(
+  inherited: readonly EncodedReceipt[],
   siblings: readonly Sibling[],
-  seen: readonly EncodedReceipt[],
-  nowMs: number,
-): boolean => receiptsOf(siblings, seen).filter((one) => isRecentRetry(one, nowMs)).length < RETRIES_MAX;
+): { readonly kept: readonly EncodedReceipt[]; readonly sealed: readonly EncodedReceipt[] } {
+  const marks = inherited.length < PAGE_MARKS ? NO_RECEIPTS : keptUntilSpent(inherited);
+  if (marks.length < PAGE_MARKS) return { kept: inherited, sealed: NO_RECEIPTS };
+  // The write may have read an owner that lacks the latest page.
+  const unsealed = withoutReceiptsOf(siblings.filter(isMarkPage).map(withHead), marks);
+  const sealed = unsealed.length < PAGE_MARKS ? NO_RECEIPTS : unsealed;
+  const inPages = new Set(sealed.length === 0 ? marks.filter((one) => !unsealed.includes(one)) : marks);
+  return { kept: inherited.filter((one) => !inPages.has(one)), sealed };
+}
 
 /** Those of a write's inherited receipts that go once they are spent: all but the latest with a client's name. */
 export function keptUntilSpent(inherited: readonly EncodedReceipt[]): readonly EncodedReceipt[] {
@@ -100,16 +118,19 @@ export function lostReceipts(
 
 /** Those of `receipts` whose writes no holder remembers. */
 export function withoutReceiptsOf(
-  holders: readonly Pick<ReceiptHolder, 'receipts'>[],
+  holders: readonly Pick<ReceiptHolder, 'receipts' | 'marks'>[],
   receipts: readonly EncodedReceipt[],
 ): readonly EncodedReceipt[] {
-  return holders.reduce((rest, holder) => missingFrom(holder.receipts, rest), receipts);
+  const missing = holders.reduce((rest, holder) => missingFrom(holder.receipts, rest), receipts);
+  const pages = missing.length === 0 ? [] : holders.filter(({ marks }) => marks !== undefined);
+  if (pages.length === 0) return missing;
+  return missing.filter(({ idempotencyKey }) => !pages.some((page) => markNamed(page, idempotencyKey)));
 }
 
 /** Mostly, `held` has inherited `receipts` in their order, after its own one. Only the rest is looked up by name. */
 function missingFrom(held: readonly EncodedReceipt[], receipts: readonly EncodedReceipt[]): readonly EncodedReceipt[] {
   const [first] = receipts;
-  if (first === undefined) return receipts;
+  if (first === undefined || held.length === 0) return receipts;
   let next = Math.max(
     0,
     held.findIndex((one) => one.isSameWrite(first)),
@@ -130,8 +151,11 @@ export function hasReceipt({ receipts }: Pick<ReceiptHolder, 'receipts'>, receip
 }
 
 export function receiptWith(siblings: readonly Sibling[], idempotencyKey: string): EncodedReceipt | undefined {
-  for (const { version } of siblings)
-    for (const receipt of headWithReceipts(version).receipts) if (receipt.hasName(idempotencyKey)) return receipt;
+  for (const { version } of siblings) {
+    const head = headWithReceipts(version);
+    const receipt = head.receipts.find((one) => one.hasName(idempotencyKey)) ?? markNamed(head, idempotencyKey);
+    if (receipt !== undefined) return receipt;
+  }
   return undefined;
 }
 

@@ -10,6 +10,8 @@
  * 2. both are blind writes that have read a majority of the same zones, and the value lacks that version's receipt. That
  *    version may be a delete, or may have been replaced by now ({@link ./winners.ts}).
  *
+ * The receipts in pages of marks count for every version.
+ *
  * So concurrent writes with a context stay siblings, and the highest write never loses.
  *
  * Readers hide losers, and owners delete them with a write of their own. Why not just drop them? Another owner
@@ -20,6 +22,7 @@ import { compareDots, type Dot } from '../causality/dot.ts';
 import type { Siblings } from '../causality/sibling-list.ts';
 import { NO_SIBLINGS } from '../causality/sibling-list.ts';
 import { type Timestamp, timestampMs } from '../causality/timestamp.ts';
+import { markNamed } from '../idempotency/mark-pages.ts';
 import { RECEIPTS_MS } from '../idempotency/receipt-quotas.ts';
 import { receiptTombstone } from '../idempotency/receipt-tombstone.ts';
 import { hasReceipt, receiptsStillDue, withoutReceiptsOf } from '../idempotency/receipts.ts';
@@ -59,7 +62,7 @@ export function losersAmong(values: Siblings): Siblings {
 
 /**
  * Undefined if no value loses. The delete also covers tombstones that only keep receipts which are no longer due, so
- * that a key with many racing writers does not grow. Those up to `lwwUntil`, with a touch or with a winner have
+ * that a key with many racing writers does not grow. Those up to `lwwUntil`, with a touch, marks or a winner have
  * another job, and stay.
  */
 export function deleteOfLosers(values: Siblings, lwwUntil: Timestamp, nowMs: number): LosersDelete | undefined {
@@ -74,6 +77,7 @@ export function deleteOfLosers(values: Siblings, lwwUntil: Timestamp, nowMs: num
   const isSpent = (one: Ranked): boolean =>
     one.isTombstone &&
     one.touch === undefined &&
+    one.marks === undefined &&
     winnerOf(one.sibling, one) === undefined &&
     one.timestamp > lwwUntil &&
     !one.receipts.some((receipt) => due.has(receipt));
@@ -107,14 +111,14 @@ function winnerOver(one: Ranked, ascending: readonly Ranked[]): Ranked | undefin
   if (one.isTombstone) return undefined;
   const place = ascending.indexOf(one);
   return ascending.findLast((other, at) => {
-    if (at > place && (remembers(other, one) || losesRace(one, other))) return true;
+    if (at > place && (remembers(other, one, ascending) || losesRace(one, other, ascending))) return true;
     const winner = one.majorityZone === undefined ? undefined : replacedWinnerOf(other);
-    return winner !== undefined && compareRanks(one, winner) < 0 && losesRace(one, winner);
+    return winner !== undefined && compareRanks(one, winner) < 0 && losesRace(one, winner, ascending);
   });
 }
 
-const losesRace = (one: Ranked, higher: Ranked): boolean =>
-  one.majorityZone !== undefined && one.majorityZone === higher.majorityZone && !remembers(one, higher);
+const losesRace = (one: Ranked, higher: Ranked, all: readonly Ranked[]): boolean =>
+  one.majorityZone !== undefined && one.majorityZone === higher.majorityZone && !remembers(one, higher, all);
 
 /** As far as its heir knows it. Without a receipt it has no name, which can only lower it among its equals. */
 function replacedWinnerOf(heir: Ranked): Ranked | undefined {
@@ -125,9 +129,10 @@ function replacedWinnerOf(heir: Ranked): Ranked | undefined {
   return { ...heir, sibling: { ...heir.sibling, dot }, rank, majorityZone, receipts };
 }
 
-function remembers(one: Ranked, other: Ranked): boolean {
+function remembers(one: Ranked, other: Ranked, all: readonly Ranked[]): boolean {
   const receipt = ownReceipt(other, other.sibling.dot);
-  return receipt !== undefined && hasReceipt(one, receipt);
+  if (receipt === undefined) return false;
+  return hasReceipt(one, receipt) || all.some((page) => page.marks && markNamed(page, receipt.idempotencyKey));
 }
 
 function inRankOrder(values: Siblings): readonly Ranked[] {

@@ -2,6 +2,8 @@ import { compareDots } from '../causality/dot.ts';
 import type { Sibling, Siblings } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt, timestampMs } from '../causality/timestamp.ts';
 import type { Touch } from '../causality/touch.ts';
+import { isMarkPage } from '../causality/version-flags.ts';
+import { evictedPages } from '../idempotency/mark-pages.ts';
 import { RECEIPTS_MS } from '../idempotency/receipt-quotas.ts';
 import { areReceiptsInherited } from '../idempotency/receipts.ts';
 import { losersAmong } from '../races/rank.ts';
@@ -31,7 +33,7 @@ function reduce(siblings: Siblings, lwwUntil: Timestamp): Siblings {
   const mayWin = (later: SiblingWithHead): boolean => later.timestamp <= lwwUntil && !losers.includes(later.sibling);
   return all.flatMap((one) => {
     const later = all.filter((other) => isEarlier(one, other) && mayWin(other));
-    return later.length === 0 ? [one.sibling] : tombstoneOfLoser(one, later);
+    return later.length === 0 || one.marks !== undefined ? [one.sibling] : tombstoneOfLoser(one, later);
   });
 }
 
@@ -98,10 +100,12 @@ function withoutExpired(
   const all = lwwUntil === LWW_FOREVER && siblings.length > 1 ? siblings.map(withHead).toSorted(compareTimestamps) : [];
   const masking = all.at(-1)?.sibling;
   const willBeAlone = all.slice(0, -1).every(({ isOrdered }) => isOrdered);
+  const evicted = siblings.some(isMarkPage) ? evictedPages(siblings.map(withHead)).map((one) => one.sibling) : [];
   const kept = siblings.flatMap((sibling) => {
     const head = headWithReceipts(sibling.version);
     const isDead = head.expiresMs === undefined ? head.isTombstone : isExpired(head, nowMs);
     if (!isDead) return [sibling];
+    if (evicted.includes(sibling)) return [];
     const touch = head.touch ?? (hasTouches ? { timestamp: NO_TIMESTAMP, dot: sibling.dot } : undefined);
     if (head.expiresMs !== undefined && !head.isTombstone && head.receipts.length > 0)
       return [tombstoneOf(sibling, touch, head.expiresMs + RECEIPTS_MS)];
@@ -122,8 +126,8 @@ function withoutExpired(
 
 /** Whether no write can arrive any more that an expired or deleted version would suppress. */
 function canDrop(head: HeadWithReceipts, lwwUntil: Timestamp, isStable: IsStable): boolean {
-  const { timestamp, expiresMs, receipts } = head;
-  if (expiresMs !== undefined && receipts.length > 0)
+  const { timestamp, expiresMs, receipts, marks } = head;
+  if (expiresMs !== undefined && (receipts.length > 0 || marks !== undefined))
     return isStable(timestampAt(expiresMs), undefined, TIMEOUT_MS_MAX);
   // Legacy: the delete with which 0.5.0 takes a duplicate back. No write is older.
   if (timestamp === NO_TIMESTAMP) return true;

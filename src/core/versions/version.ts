@@ -7,6 +7,7 @@ import {
   EXPIRES,
   FORMAT,
   FORMAT_1,
+  FORMAT_WITH_MARKS,
   FORMAT_WITH_TOUCH,
   HAS_ORIGINS,
   HAS_RANK,
@@ -14,6 +15,7 @@ import {
   HAS_RECEIPT_CHUNK,
   HAS_RECEIPTS,
   HAS_TIMESTAMPS,
+  hasFlags,
   IS_CRDT_ENTRY,
   IS_LINEARIZABLE,
   IS_TOMBSTONE,
@@ -60,6 +62,8 @@ export interface VersionHead {
   readonly majorityZone: string | undefined;
   /** For any other version: the highest of those that it has replaced, directly or not. Since folder format 10. */
   readonly replacedWinner: Winner | undefined;
+  /** In a page of marks: their encoded receipts, as a view ({@link ../idempotency/mark-pages.ts}). */
+  readonly marks?: Uint8Array | undefined;
 }
 
 /** The place of a checked put or delete in the order of racing writes ({@link ../races/winners.ts}). */
@@ -111,10 +115,10 @@ type OptionalField = 'crdtTag' | 'roundSize' | 'rank' | 'majorityZone' | 'replac
 /** Encodes in the newest format. An encoded version is never empty. */
 export function encodeVersion(version: NewVersion): Uint8Array {
   const { timestamp, written, expiresMs, touch, isTombstone, crdtTag, rank = timestamp, majorityZone } = version;
-  const { receipts, roundSize = 1, origins, receiptChunk, replacedWinner, contentType, meta, value } = version;
+  const { receipts, roundSize = 1, origins, receiptChunk, replacedWinner, marks, contentType, meta, value } = version;
   const isUsual = rank === timestamp && (majorityZone ?? ALL_ZONES) === ALL_ZONES && replacedWinner === undefined;
   const hasRank = written === undefined && !isUsual;
-  const out = scratch.reset().u8(touch === undefined ? FORMAT : FORMAT_WITH_TOUCH);
+  const out = scratch.reset().u8(formatOf(version));
   out.u8(
     (expiresMs === undefined ? 0 : EXPIRES) |
       (isTombstone ? IS_TOMBSTONE : 0) |
@@ -136,9 +140,15 @@ export function encodeVersion(version: NewVersion): Uint8Array {
   if (hasRank && majorityZone !== undefined) out.varint(rank).string(majorityZone);
   else if (hasRank) writeWinner(out.varint(rank), replacedWinner);
   if (origins !== undefined) out.bytes(origins);
+  if (marks !== undefined) out.bytes(marks);
   out.string(contentType).varint(meta.length);
   for (const [name, text] of meta) out.string(name).string(text);
   return out.raw(value).copy();
+}
+
+function formatOf({ touch, marks }: NewVersion): number {
+  if (marks !== undefined) return FORMAT_WITH_MARKS;
+  return touch === undefined ? FORMAT : FORMAT_WITH_TOUCH;
 }
 
 /** Decodes a version with the first `receiptsMax` receipts. The value is a view into `bytes`. Errors: DecodeError. */
@@ -165,6 +175,7 @@ export function decodeVersion(bytes: Uint8Array, receiptsMax = Number.POSITIVE_I
     rank,
     majorityZone,
     replacedWinner: head.replacedWinner,
+    marks: head.marks,
     contentType,
     meta,
     value: source.rest(),
@@ -249,8 +260,21 @@ export interface SiblingWithHead
 export function withHead(sibling: Sibling): SiblingWithHead {
   const head = headWithReceipts(sibling.version);
   // V8 copies the fields of a spread one by one, which takes longer than reading the head.
-  const { timestamp, isOrdered, expiresMs, touch, isTombstone, rank, majorityZone, replacedWinner, receipts } = head;
-  return { sibling, timestamp, isOrdered, expiresMs, touch, isTombstone, rank, majorityZone, replacedWinner, receipts };
+  const { timestamp, isOrdered, expiresMs, touch, isTombstone, rank, majorityZone, replacedWinner, marks, receipts } =
+    head;
+  return {
+    sibling,
+    timestamp,
+    isOrdered,
+    expiresMs,
+    touch,
+    isTombstone,
+    rank,
+    majorityZone,
+    replacedWinner,
+    marks,
+    receipts,
+  };
 }
 
 /** The dot by which clients know a linearizable write. It stays when the version is proposed again with another dot. */
@@ -266,14 +290,14 @@ function readHead(source: ByteReader, receiptsMax = Number.POSITIVE_INFINITY): H
     const timestamp = timestampAt(source.varint());
     return { ...UNKNOWN_HEAD, timestamp, rank: timestamp };
   }
-  if (format !== FORMAT && format !== FORMAT_WITH_TOUCH) throw new DecodeError(`version format ${format}`);
+  if (!hasFlags(format)) throw new DecodeError(`version format ${format}`);
   const flags = source.u8();
   if ((flags & (HAS_RECEIPTS | HAS_TIMESTAMPS)) === HAS_TIMESTAMPS)
     throw new DecodeError(`a version with the flags ${flags}`);
   const timestamp = source.varint() as Timestamp;
   const written = (flags & IS_LINEARIZABLE) === 0 ? undefined : (source.varint() as Timestamp);
   const expiresMs = (flags & EXPIRES) === 0 ? undefined : source.varint();
-  const touch = format === FORMAT ? undefined : readTouch(source);
+  const touch = format === FORMAT_WITH_TOUCH ? readTouch(source) : undefined;
   const receiptChunk = written !== undefined && (flags & HAS_RECEIPT_CHUNK) !== 0 ? source.bytes() : undefined;
   const hasReceipts = (flags & HAS_RECEIPTS) !== 0;
   const areTimestamped = (flags & HAS_TIMESTAMPS) !== 0;
@@ -306,6 +330,7 @@ function readHead(source: ByteReader, receiptsMax = Number.POSITIVE_INFINITY): H
     rank,
     majorityZone,
     replacedWinner,
+    marks: format === FORMAT_WITH_MARKS ? source.bytes() : undefined,
   };
 }
 
@@ -343,4 +368,5 @@ const UNKNOWN_HEAD: HeadWithReceipts = {
   rank: NO_TIMESTAMP,
   majorityZone: undefined,
   replacedWinner: undefined,
+  marks: undefined,
 };

@@ -1,4 +1,5 @@
 /** Many earlier copies of puts appear late, after their retries (rule retries-stay-remembered). */
+import { marksIn, PAGE_MARKS } from '../../../src/core/idempotency/mark-pages.ts';
 import { describe, expect, it } from 'vitest';
 import { decodeContainer } from '../../../src/core/causality/container.ts';
 import { objectKey, partition } from '../../../src/core/ids.ts';
@@ -32,7 +33,8 @@ async function start() {
   };
   const receiptsAt = (node: string) => {
     const stored = cluster.store(node).read(partition(0), objectKey('b', 'k')) ?? new Uint8Array();
-    return decodeContainer(stored).siblings.map(({ version }) => headWithReceipts(version).receipts);
+    const heads = decodeContainer(stored).siblings.map(({ version }) => headWithReceipts(version));
+    return heads.map((head) => [...head.receipts, ...marksIn(head)]);
   };
   return {
     ...{ cluster, stalled, other, third, outsider, write, keyed, withholdWrites, cutOff, receiptsAt },
@@ -163,7 +165,52 @@ it('a key with 1,000 recent retries refuses one more, and later forgets the olde
   expect([await read(2), names().length]).toEqual([['first attempt'], 1001]);
 
   await cluster.pass(600_000);
-  await write(other, keyed('more', 500));
-  await write(other, put('k', 'last'));
-  expect(['c0', 'c1', 'more'].map((name) => names().includes(name))).toEqual([false, true, true]);
+  for (const i of times(2 * PAGE_MARKS)) await write(other, keyed(`more ${i}`, 500));
+  await cluster.pass(60_000);
+  expect(['c0', 'c64', 'more 0'].map((name) => names().includes(name))).toEqual([false, true, true]);
+});
+
+describe('pages of marks', () => {
+  async function afterRetries(count: number) {
+    const started = await start();
+    for (const i of times(count)) await started.write(started.other, started.keyed(`c${i}`, 500, { w: 'all' }));
+    await started.cluster.pass(1000);
+    return started;
+  }
+
+  it('are not sent with later puts', async () => {
+    const sentBytes = async (retries: number) => {
+      const { cluster, other, write, keyed } = await afterRetries(retries);
+      let bytes = 0;
+      cluster.loses = (_from, _to, message) => {
+        bytes += message.length;
+        return false;
+      };
+      for (const i of times(20)) await write(other, keyed(`later ${i}`, 0, { w: 'all' }));
+      return bytes;
+    };
+    const [few, many] = [await sentBytes(10), await sentBytes(10 + 10 * PAGE_MARKS)];
+    expect(many).toBeLessThan(2 * few);
+  });
+
+  it('outlast a delete and its context, and then go by themselves', async () => {
+    const { cluster, stalled, other, third, write, keyed, receiptsAt, read } = await afterRetries(3 * PAGE_MARKS);
+    const { context } = await cluster.settle(cluster.node(other).api.keys.get(get('k', { r: 'all' })));
+    await write(third, remove('k', { context, w: 'all' }));
+    await write(stalled, keyed('c0', 0));
+    expect(await read()).toEqual([]);
+    expect(receiptsAt(stalled).flat()).toHaveLength(3 * PAGE_MARKS);
+    await cluster.pass(660_000);
+    expect(cluster.ids.flatMap((id) => cluster.store(id).scan(partition(0), undefined, 1))).toEqual([]);
+  });
+
+  it('reach an owner that has missed them, although it has the later puts', async () => {
+    const { cluster, stalled, other, write, keyed, withholdWrites, heal, receiptsAt } = await start();
+    withholdWrites();
+    for (const i of times(2 * PAGE_MARKS)) await write(other, keyed(`c${i}`, 500));
+    cluster.loses = (_from, _to, message) => requestMethod(message) !== METHOD.replicate && COPYING.includes(requestMethod(message));
+    await write(other, put('k', 'later', { w: 'all' }));
+    await heal();
+    expect(new Set(receiptsAt(stalled).flat().map(({ idempotencyKey }) => idempotencyKey)).size).toBe(2 * PAGE_MARKS);
+  });
 });

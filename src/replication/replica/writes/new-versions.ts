@@ -1,14 +1,21 @@
 import { ByteWriter } from '../../../core/bytes.ts';
-import { type Container, coordinateWrite, dotsOf } from '../../../core/causality/container.ts';
+import {
+  type Container,
+  coordinateWrite,
+  dotsOf,
+  replaceCovered,
+  withoutMarkPages,
+} from '../../../core/causality/container.ts';
 import type { Dot } from '../../../core/causality/dot.ts';
-import { type DotSet, hasDot, union } from '../../../core/causality/dot-set.ts';
-import type { Sibling } from '../../../core/causality/sibling-list.ts';
+import { type DotSet, EMPTY_DOTS, hasDot, union } from '../../../core/causality/dot-set.ts';
+import type { Sibling, Siblings } from '../../../core/causality/sibling-list.ts';
 import { expiryTimeMs, NO_TIMESTAMP, type Timestamp } from '../../../core/causality/timestamp.ts';
 import { encodeOperation, withRoundedNumbers } from '../../../core/crdt/operation.ts';
 import { NO_STATES } from '../../../core/crdt/sum-states.ts';
+import { encodeMarkPage, FIRST_WITH_MARK_PAGES } from '../../../core/idempotency/mark-pages.ts';
 import { MISMATCH_DETAIL } from '../../../core/idempotency/mismatch.ts';
 import { RECEIPTS_MS, RETRIES_MAX } from '../../../core/idempotency/receipt-quotas.ts';
-import { hasRoomForRetry, receiptsOf, receiptWith } from '../../../core/idempotency/receipts.ts';
+import { hasRoomForRetry, receiptsOf, receiptWith, sealMarks } from '../../../core/idempotency/receipts.ts';
 import type { Partition } from '../../../core/ids.ts';
 import { FIRST_WITH_RANKED_DELETES, highestWinnerIn, winnerEndMs } from '../../../core/races/winners.ts';
 import { lastTimestamp, visible } from '../../../core/reduction/reduction.ts';
@@ -29,6 +36,15 @@ export interface NewVersionsDeps extends CrdtOperationsDeps {
   readonly checksum32: (bytes: Uint8Array) => number;
   /** Omits the inherited receipts of retries of which this owner has applied every copy. */
   readonly withoutSpent?: (partition: Partition, receipts: readonly EncodedReceipt[]) => readonly EncodedReceipt[];
+}
+
+/** What the version of a put or delete gets from its coordinator. */
+interface Origin {
+  readonly dot: Dot;
+  readonly timestamp: Timestamp;
+  readonly before: Container;
+  readonly replaced: Siblings;
+  readonly inherited: readonly EncodedReceipt[];
 }
 
 /** Creates versions of clients' writes, and recognises retries of applied writes. */
@@ -70,35 +86,66 @@ export class NewVersions {
     if (seen !== undefined && write.isBlind && change.kind === 'put' && this.deps.lwwUntil(write.key) === LWW_FOREVER)
       seen = union(seen, earlierThan(timestamp, container));
     const context = hasCrdtEntries(container.siblings) ? this.operations.coveredByValue(write, seen, container) : seen;
-    const version = this.encode(write, dot, container, context ?? dotsOf(container), timestamp, owned);
+    const replaced = this.replacedBy(write, container, context ?? dotsOf(container));
+    const { kept, sealed } = this.inherit(write, container, replaced, context ?? dotsOf(container), owned);
+    const version = this.encode(write, { dot, timestamp, before: container, replaced, inherited: kept });
     const { stored, covered } = coordinateWrite(container, causalClock, dot, version, context);
-    const written = { stored, covered, dots: [dot], visibleDots: [dot], sums: NO_STATES, timestamp };
-    if (change.kind === 'put') return written;
-    const before = { container, causalClock, mayContinue };
-    return this.operations.withUncheckedReceipt(this.operations.withRemovedSums(written, write, before), write, before);
+    let written: NewWrite = { stored, covered, dots: [dot], visibleDots: [dot], sums: NO_STATES, timestamp };
+    if (change.kind === 'delete') {
+      const before = { container, causalClock, mayContinue };
+      written = this.operations.withUncheckedReceipt(
+        this.operations.withRemovedSums(written, write, before),
+        write,
+        before,
+      );
+    }
+    if (sealed.length === 0) return written;
+    const page = {
+      dot: { ...dot, counter: dot.counter + written.dots.length },
+      version: encodeMarkPage(sealed, write.rank ?? timestamp),
+    };
+    return {
+      ...written,
+      stored: replaceCovered(written.stored, causalClock, EMPTY_DOTS, [page]),
+      dots: [...written.dots, page.dot],
+    };
   }
 
-  /** `covered` has the dots of the siblings that it replaces. Undefined for a delete that needs no tombstone. */
-  private encode(
-    write: ClientWrite,
-    dot: Dot,
-    before: Container,
-    covered: DotSet,
-    timestamp: Timestamp,
-    owned: Partition | undefined,
-  ): Uint8Array | undefined {
-    const { nowMs, lwwUntil, withoutSpent, hasFormat } = this.deps;
-    const { key, change, ttlMs, rank, majorityZone } = write;
-    const isLww = lwwUntil(key) === LWW_FOREVER;
+  /** The siblings whose receipts a put or delete inherits. */
+  private replacedBy({ key }: ClientWrite, { siblings }: Container, covered: DotSet): Siblings {
+    const isLww = this.deps.lwwUntil(key) === LWW_FOREVER;
     // LWW losers leave their receipts in tombstones, which go once a later write has those. The receipt of a value is
     // not taken: that would make the value lose by rank (rule ranked-races), even if the bucket keeps siblings by now.
-    const replaced = before.siblings.filter(
+    return withoutMarkPages(siblings).filter(
       (one) => hasDot(covered, one.dot) || (isLww && headOf(one.version).isTombstone),
     );
-    const all = inheritedReceipts(write, replaced, covered);
+  }
+
+  /** Only an owner omits spent receipts, and seals marks. */
+  private inherit(
+    write: ClientWrite,
+    { siblings }: Container,
+    replaced: Siblings,
+    covered: DotSet,
+    owned: Partition | undefined,
+  ): ReturnType<typeof sealMarks> {
+    const { withoutSpent, hasFormat } = this.deps;
+    const all = receiptsOf(
+      replaced,
+      write.receipts?.filter((one) => hasDot(covered, one.dot)),
+    );
+    if (owned === undefined || all.length === 0) return { kept: all, sealed: NO_RECEIPTS };
     // A sibling that stays may be another copy of a put that the client has read. Only the receipt makes it lose.
-    const mayDrop = owned !== undefined && replaced.length === before.siblings.length;
-    const inherited = mayDrop && withoutSpent !== undefined ? withoutSpent(owned, all) : all;
+    const mayDrop = replaced.length === withoutMarkPages(siblings).length;
+    const kept = mayDrop && withoutSpent !== undefined ? withoutSpent(owned, all) : all;
+    return hasFormat(FIRST_WITH_MARK_PAGES) ? sealMarks(kept, siblings) : { kept, sealed: NO_RECEIPTS };
+  }
+
+  /** Undefined for a delete that needs no tombstone. */
+  private encode(write: ClientWrite, { dot, timestamp, before, replaced, inherited }: Origin): Uint8Array | undefined {
+    const { nowMs, lwwUntil, hasFormat } = this.deps;
+    const { key, change, ttlMs, rank, majorityZone } = write;
+    const isLww = lwwUntil(key) === LWW_FOREVER;
     const own = this.receiptFor(write, dot, timestamp);
     if (own?.isRetry) this.requireRoomForRetry(write, before);
     const receipts = own === undefined ? inherited : [own, ...inherited];
@@ -178,15 +225,6 @@ export class NewVersions {
 function tombstoneLifeMs(receipts: readonly EncodedReceipt[], winnerRank: Timestamp | undefined): number | undefined {
   if (receipts.length > 0) return RECEIPTS_MS;
   return winnerRank === undefined ? undefined : winnerEndMs(winnerRank);
-}
-
-function inheritedReceipts(
-  { receipts }: ClientWrite,
-  replaced: readonly Sibling[],
-  covered: DotSet,
-): readonly EncodedReceipt[] {
-  const seen = receipts?.filter((one) => hasDot(covered, one.dot));
-  return receiptsOf(replaced, seen);
 }
 
 /** What an LWW put without a context replaces: not all siblings, since later writes may have arrived before it. */
