@@ -18,6 +18,8 @@ export interface KeySummary extends ContextFacts {
   readonly latest: Timestamp;
   /** The node has the receipt of the write in question. */
   readonly hasWrite: boolean;
+  /** The write is a retry, and the node cannot tell whether it has applied an earlier attempt. Since folder format 10. */
+  readonly mayHaveForgotten: boolean;
   /** The node has lost data, so there may be more. It does not count towards a majority. */
   readonly isPartial: boolean;
 }
@@ -31,6 +33,7 @@ export function mergeSummaries(a: KeySummary, b: KeySummary): KeySummary {
     receipts: addsNoReceipts ? a.receipts : latestReceipts([a.receipts, b.receipts]),
     sums: b.sums.length === 0 ? a.sums : new LatestStates([...a.sums, ...b.sums]).all,
     hasWrite: a.hasWrite || b.hasWrite,
+    mayHaveForgotten: a.mayHaveForgotten || b.mayHaveForgotten,
     isPartial: a.isPartial && b.isPartial,
   };
 }
@@ -40,10 +43,14 @@ const IS_PARTIAL = 2;
 const HAS_FACTS = 4;
 /** Only for an operation on a CRDT. */
 const HAS_LATEST = 8;
+const MAY_HAVE_FORGOTTEN = 16;
 
 export function writeSummary(out: ByteWriter, summary: KeySummary, withLatest = false): void {
   const hasFacts = summary.receipts.length + summary.sums.length > 0;
-  const flags = (summary.hasWrite ? HAS_WRITE : 0) | (summary.isPartial ? IS_PARTIAL : 0);
+  const flags =
+    (summary.hasWrite ? HAS_WRITE : 0) |
+    (summary.isPartial ? IS_PARTIAL : 0) |
+    (summary.mayHaveForgotten ? MAY_HAVE_FORGOTTEN : 0);
   out.u8(flags | (hasFacts ? HAS_FACTS : 0) | (withLatest ? HAS_LATEST : 0)).varint(summary.timestamp);
   if (withLatest) out.varint(summary.latest);
   writeDotSet(out, summary.context);
@@ -53,7 +60,7 @@ export function writeSummary(out: ByteWriter, summary: KeySummary, withLatest = 
 /** Errors: DecodeError. */
 export function readSummary(source: ByteReader): KeySummary {
   const flags = source.u8();
-  if (flags > (HAS_WRITE | IS_PARTIAL | HAS_FACTS | HAS_LATEST))
+  if (flags > (HAS_WRITE | IS_PARTIAL | HAS_FACTS | HAS_LATEST | MAY_HAVE_FORGOTTEN))
     throw new DecodeError(`a summary with the flags ${flags}`);
   const timestamp = source.varint() as Timestamp;
   const latest = (flags & HAS_LATEST) === 0 ? timestamp : (source.varint() as Timestamp);
@@ -61,5 +68,6 @@ export function readSummary(source: ByteReader): KeySummary {
   const { receipts, sums } = (flags & HAS_FACTS) === 0 ? NO_FACTS : readFacts(source);
   source.end();
   const [hasWrite, isPartial] = [(flags & HAS_WRITE) !== 0, (flags & IS_PARTIAL) !== 0];
-  return { context, timestamp, latest, receipts, sums, hasWrite, isPartial };
+  const mayHaveForgotten = (flags & MAY_HAVE_FORGOTTEN) !== 0;
+  return { context, timestamp, latest, receipts, sums, hasWrite, mayHaveForgotten, isPartial };
 }

@@ -47,8 +47,13 @@ export class ReceiptQuotas {
 
   /** Whether the counted receipts leave no room for this one. Only marks evict a mark. */
   evicts(receipt: EncodedReceipt): boolean {
-    const last = this.last[isMarked(receipt) ? 'marked' : 'latest'];
-    return last !== undefined && compareReceipts(last, receipt) >= 0 && !this.isRecentRetry(receipt);
+    const isAmongMarked = isMarked(receipt) && (this.hasRoom('marked', receipt) || this.isRecentRetry(receipt));
+    return !isAmongMarked && (receipt.isGenerated || !this.hasRoom('latest', receipt));
+  }
+
+  private hasRoom(quota: Quota, receipt: EncodedReceipt): boolean {
+    const last = this.last[quota];
+    return last === undefined || compareReceipts(last, receipt) < 0;
   }
 
   private count(quota: Quota, receipt: EncodedReceipt): boolean {

@@ -31,7 +31,7 @@ function verdicts(old: EncodedReceipt, receipts: readonly EncodedReceipt[]): rea
 
 const EVICTED_AFTER: Record<Sort, Partial<Record<Sort, number>>> = {
   client: { client: 8, retry: 8 },
-  retry: { retry: 1000, forwarded: 1000 },
+  retry: { retry: 1000 },
   forwarded: { retry: 1000, forwarded: 1000 },
 };
 

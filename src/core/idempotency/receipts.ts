@@ -26,6 +26,7 @@
 import { withoutMarkPages } from '../causality/container.ts';
 import { sameDot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
+import { timestampMs } from '../causality/timestamp.ts';
 import { isMarkPage } from '../causality/version-flags.ts';
 import { isPlain } from '../versions/encoded-version.ts';
 import { withTimestamp } from '../versions/legacy-receipts.ts';
@@ -33,7 +34,14 @@ import { type EncodedReceipt, NO_RECEIPTS } from '../versions/receipt.ts';
 import { type HeadWithReceipts, headOf, headWithReceipts, ownReceipt, withHead } from '../versions/version.ts';
 import { markNamed, marksIn, PAGE_MARKS } from './mark-pages.ts';
 import { ReceiptNames } from './receipt-names.ts';
-import { compareReceipts, isRecentRetry, RECEIPTS_KEPT, RETRIES_MAX, ReceiptQuotas } from './receipt-quotas.ts';
+import {
+  compareReceipts,
+  isRecentRetry,
+  RECEIPTS_KEPT,
+  RECEIPTS_MS,
+  RETRIES_MAX,
+  ReceiptQuotas,
+} from './receipt-quotas.ts';
 
 export interface ReceiptHolder extends Pick<HeadWithReceipts, 'timestamp' | 'receipts' | 'marks'> {
   readonly sibling: Pick<Sibling, 'dot'>;
@@ -78,6 +86,16 @@ export function hasRoomForRetry(siblings: readonly Sibling[], seen: readonly Enc
   return (
     all.length < RETRIES_MAX || new ReceiptNames(all.filter((one) => isRecentRetry(one, nowMs))).size < RETRIES_MAX
   );
+}
+
+/**
+ * Whether a key with these receipts, the latest first, would still have that of a write from `sinceMs` or later. It
+ * forgets those that eight others follow, and all when their tombstone goes.
+ */
+export function reachBackTo(receipts: readonly EncodedReceipt[], sinceMs: number, nowMs: number): boolean {
+  const latest = receipts.filter(({ isGenerated }) => !isGenerated).slice(0, RECEIPTS_KEPT);
+  if (latest.some(({ timestamp }) => timestampMs(timestamp) < sinceMs)) return true;
+  return latest.length < RECEIPTS_KEPT && nowMs - sinceMs < RECEIPTS_MS;
 }
 
 /** Divides a write's inherited receipts into those for its version, and those for a new page of marks. */

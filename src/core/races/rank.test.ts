@@ -103,5 +103,5 @@ it('another put of the same rank beats both copies of a write or neither, whatev
 it("the receipts that release 0.13.0 has generated never push out a client's", () => {
   const forwarded = Array.from({ length: 20 }, (_, i) => receipt(`${GENERATED_PREFIX}2 ${i}`, `1.1.${i + 2}`, 30 - i));
   const kept = receiptsOf([put('2.1.1', 40, { receipts: [...forwarded, receipt('a', '1.1.1', 1)] })]);
-  expect(kept).toEqual([...forwarded.slice(0, 8), receipt('a', '1.1.1', 1)]);
+  expect(kept).toEqual([...forwarded, receipt('a', '1.1.1', 1)]);
 });

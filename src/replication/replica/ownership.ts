@@ -33,6 +33,7 @@ interface PreviousStage {
 export class Ownership {
   private view: MembershipView | undefined;
   private readonly previous = new Map<Partition, PreviousStage>();
+  private readonly lastChangesMs = new Map<Partition, number>();
 
   constructor(
     private readonly self: NodeId,
@@ -73,6 +74,12 @@ export class Ownership {
     return view !== undefined && view.epoch >= epoch && this.previousStage(partition) === undefined;
   }
 
+  /** When this process first saw the partition's current stage, on the monotonic clock, if it has seen an earlier one. */
+  changedMs(partition: Partition): number {
+    this.latestView();
+    return this.lastChangesMs.get(partition) ?? Number.NEGATIVE_INFINITY;
+  }
+
   /**
    * How durable a change must be before it is acknowledged or shown to a sender with this epoch. If the epochs differ,
    * the sender may have promised its client another setting than this node has: then only the disk is safe.
@@ -111,7 +118,9 @@ export class Ownership {
     const endedMs = this.clock.monotonicMs();
     for (const [index, { since }] of earlier.entries()) {
       const partition = partitionAt(index);
-      if (since !== view.since(partition)) this.previous.set(partition, { since, endedMs });
+      if (since === view.since(partition)) continue;
+      this.previous.set(partition, { since, endedMs });
+      this.lastChangesMs.set(partition, endedMs);
     }
     return view;
   }

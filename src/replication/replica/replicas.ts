@@ -1,4 +1,4 @@
-import { type Container, fill, hasSibling } from '../../core/causality/container.ts';
+import { type Container, fill, hasSeen, hasSibling } from '../../core/causality/container.ts';
 import type { Actor, Dot } from '../../core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS } from '../../core/causality/dot-set.ts';
 import type { HintedWrites } from '../../core/causality/hinted-writes.ts';
@@ -31,10 +31,11 @@ import { OwnDots } from './partition/own-dots.ts';
 import { PartitionReplica, type PartitionReplicaDeps, type SharedParts } from './partition/partition-replica.ts';
 import { StoredContainers } from './partition/stored-containers.ts';
 import { CapacityGuard, isGrowth, type ObjectLimits, valueCount } from './writes/capacity-guard.ts';
-import type { WriteToStore } from './writes/client-write.ts';
+import type { FirstAttempt, WriteToStore } from './writes/client-write.ts';
 import { ConfirmedDots } from './writes/confirmed-dots.ts';
 import type { NewVersions } from './writes/new-versions.ts';
 import { Quotas } from './writes/quotas.ts';
+import { ReceiptTable } from './writes/receipt-table.ts';
 import { RecentDeltas } from './writes/recent-deltas.ts';
 import type { ReplicateRequest } from './writes/replicated-write.ts';
 
@@ -73,7 +74,7 @@ export interface ReplicasDeps extends PartitionReplicaDeps {
   readonly currentView: () => MembershipView | undefined;
   readonly isViewOutdated?: () => boolean;
   readonly versions: NewVersions;
-  /** The number of recent writes whose keys the node remembers, for the other owners. */
+  /** The number of recent writes whose keys the node remembers for the other owners, and whose receipts for retries. */
   readonly dotLogMax?: number | undefined;
   /** The size up to which a key is sent whole to an owner that has missed a delta. */
   readonly smallKeyBytes?: number | undefined;
@@ -91,6 +92,7 @@ export class Replicas {
   readonly damaged: DamageTotals;
   readonly deltas: RecentDeltas;
   readonly confirmed = new ConfirmedDots();
+  private readonly receipts: ReceiptTable;
   private readonly partitionDeps: PartitionReplicaDeps & SharedParts;
   private readonly byPartition = new PartitionMap<PartitionReplica>();
 
@@ -110,7 +112,9 @@ export class Replicas {
     const { expiryIndex, retained, capacity, damaged } = this;
     const containers = new StoredContainers(store);
     const dotLogs = new DotLogs(deps.dotLogMax);
-    this.partitionDeps = { ...deps, containers, expiryIndex, retained, capacity, damaged, dotLogs };
+    const receipts = new ReceiptTable(deps, dotLogs.slotsMax);
+    this.receipts = receipts;
+    this.partitionDeps = { ...deps, receipts, containers, expiryIndex, retained, capacity, damaged, dotLogs };
   }
 
   /** Exists whether or not this node owns the partition. Get it again after each `await`: it may have been dropped. */
@@ -138,11 +142,29 @@ export class Replicas {
     const { partition, key } = write;
     const replica = this.of(partition);
     const current = replica.reduced(key, replica.container(key));
-    const dots = this.deps.versions.dotsOfFirstAttempt(write, current.stored);
+    const isRetry = write.attempt === 'retry' && write.change.kind !== 'operate';
+    const noted = isRetry ? this.notedAttempt(write, write.idempotencyKey) : undefined;
+    const dots = this.deps.versions.dotsOfFirstAttempt(write, current.stored, noted);
     if (dots === undefined) return undefined;
     replica.deferOwedWrite(key, current);
     const sequence = this.deps.store.unflushed(partition, key);
     return repeatedWrite(write, dots, fill(current.stored, replica.causalClock), sequence, this.confirmed.of(key));
+  }
+
+  /** An attempt of a put or delete that this process has applied, even if its key has forgotten that. */
+  notedAttempt({ partition, key }: KeyAddress, idempotencyKey: string): FirstAttempt | undefined {
+    const receipt = this.receipts.find(key, idempotencyKey);
+    if (receipt === undefined) return undefined;
+    const replica = this.of(partition);
+    // The replica may have been dropped since. A repetition must show the effect of the dot that it names.
+    const isApplied = hasSeen(replica.container(key), replica.causalClock, receipt.dot);
+    return isApplied ? { dots: [receipt.dot], digest: receipt.tag } : undefined;
+  }
+
+  /** Whether {@link notedAttempt} knows every write of the last `ms` for which this node has counted as an owner. */
+  hasNotedAll(partition: Partition, ms: number): boolean {
+    const sinceMs = Math.max(this.receipts.completeSinceMs, this.ownership.changedMs(partition));
+    return this.deps.clock.monotonicMs() - sinceMs > ms;
   }
 
   /**
@@ -166,6 +188,7 @@ export class Replicas {
       if (write.change.kind !== 'delete') this.checkLimits(replica, key, before, after);
     });
     const { stored, ownDeletes } = committed;
+    if (write.idempotencyKey !== undefined) this.receipts.note(key, made.stored.siblings, before.siblings);
     const sequence = versions.reserveTimestamps(committed.sequence);
     if (write.change.kind === 'operate') replica.ownDots.noteOperationAsOwner(dot);
     const filled = fill(withoutEarlierPages(stored, before), replica.causalClock);

@@ -165,7 +165,7 @@ it('a key with 1,000 recent retries refuses one more, and later forgets the olde
   expect([await read(2), names().length]).toEqual([['first attempt'], 1001]);
 
   await cluster.pass(600_000);
-  for (const i of times(2 * PAGE_MARKS)) await write(other, keyed(`more ${i}`, 500));
+  for (const i of times(3 * PAGE_MARKS)) await write(other, keyed(`more ${i}`, 500));
   await cluster.pass(60_000);
   expect(['c0', 'c64', 'more 0'].map((name) => names().includes(name))).toEqual([false, true, true]);
 });

@@ -144,8 +144,8 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'later writes evict the receipt of a retry like any other',
     file: 'core/idempotency/receipt-quotas.js',
-    find: ' || isAmongMarked',
-    replace: '',
+    find: ')) || isAmongMarked',
+    replace: '))',
     ...RETRIES,
   },
   {
@@ -166,7 +166,7 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
     name: 'a forwarded retry with a context goes to the silent owner again',
     rule: 'forward-once',
     file: 'replication/coordinator/write/write-machine.js',
-    find: '|| this.isForwardedRetry',
+    find: '|| this.isRetriedPut',
     replace: '',
     test: FORWARDED,
   },
@@ -189,8 +189,8 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an owner takes a marked receipt for evicted by receipts without a mark',
     file: 'core/idempotency/receipt-quotas.js',
-    find: 'this.last[isMarked(receipt) ?',
-    replace: 'this.last[false ?',
+    find: "this.hasRoom('marked', receipt)",
+    replace: "this.hasRoom('latest', receipt)",
     ...QUOTAS,
   },
   {

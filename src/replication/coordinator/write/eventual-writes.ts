@@ -215,6 +215,7 @@ export function checkedTask(
     r,
     isForwarded: false,
     arrivedAt,
+    firstSentMs: firstSentMsOf(deps, request, write),
     readAt,
     timeoutMs,
   };
@@ -225,6 +226,19 @@ function ttlMsOfWrite(view: MembershipView, request: WriteRequest): number | und
   const { change, ttlMs } = request;
   if (change.kind !== 'operate') return ttlMsOf(view, request);
   return ttlMs !== undefined || onlyRemoves(change.operation) ? ttlMs : ttlMsOf(view, request);
+}
+
+/** The first folder format whose nodes say whether they may have forgotten the first attempt of a retry. */
+const FIRST_WITH_RECEIPT_TABLES = 10;
+
+/** The receipts of operations stay for a time, however many follow. */
+function firstSentMsOf(
+  deps: EventualDeps,
+  { ageMs = 0 }: WriteRequest,
+  { attempt, change }: WriteToStore,
+): number | undefined {
+  if (attempt !== 'retry' || change.kind === 'operate' || !deps.hasFormat(FIRST_WITH_RECEIPT_TABLES)) return undefined;
+  return Math.max(0, Math.floor(deps.peerClocks.nowMs() - ageMs));
 }
 
 function attemptOf({ ageMs, idempotencyKey }: WriteRequest): AttemptKind {

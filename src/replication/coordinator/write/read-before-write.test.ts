@@ -24,6 +24,7 @@ it.each([
     receipts,
     sums: [],
     hasWrite: false,
+    mayHaveForgotten: false,
     isPartial: false,
   };
   expect(isAheadOfRetries({ write: { attempt: 'first' }, arrivedAt: timestampAt(ARRIVAL_MS) }, summary)).toBe(expected);

@@ -10,7 +10,7 @@ import { type Contact, isOwner, type RequestPlan } from '../routing/request-plan
 import { asSeenBy, purposeOf } from './read-before-write.ts';
 import type { SummaryMessage, WriteMessage, WriteTask } from './write-messages.ts';
 
-export type SummaryTask = Pick<WriteTask, 'write' | 'policy' | 'zone' | 'r'>;
+export type SummaryTask = Pick<WriteTask, 'write' | 'policy' | 'zone' | 'r' | 'firstSentMs'>;
 
 type Effects = readonly Effect<WriteMessage, never>[];
 
@@ -55,7 +55,7 @@ export class SummaryRead {
     private readonly task: SummaryTask,
     private plan: RequestPlan,
   ) {
-    const { write, zone, r } = task;
+    const { write, zone, r, firstSentMs } = task;
     const { epoch, partition, key, change, idempotencyKey: name } = write;
     const ofRead = r === undefined ? [] : plan.requirementsOf({ total: r, owners: 0 }, zone);
     // A retry must meet the nodes that have its first attempt, whatever its `r`.
@@ -74,7 +74,7 @@ export class SummaryRead {
     this.ofRead = ofRead;
     this.message = {
       kind: 'summary',
-      request: { epoch, partition, key, purpose: purposeOf(change), name, ofHints: false },
+      request: { epoch, partition, key, purpose: purposeOf(change), name, firstSentMs, ofHints: false },
     };
   }
 
@@ -82,6 +82,11 @@ export class SummaryRead {
   get summary(): KeySummary {
     invariant(this.merged !== undefined, 'a read ends with a reply');
     return this.merged;
+  }
+
+  /** Whether an owner may have forgotten an earlier attempt, and no majority rules one out. */
+  get isInDoubt(): boolean {
+    return this.merged?.mayHaveForgotten === true && this.count(this.wanted.of, 'complete') < this.wanted.total;
   }
 
   /** False for messages of an earlier read. */
@@ -120,14 +125,17 @@ export class SummaryRead {
     this.hedges++;
   }
 
-  /** An owner that has lost data never counts for the majority, but it may for the write's own quorum. */
+  /**
+   * An owner that has lost data, or may have forgotten an earlier attempt, never counts for the majority. It may for the
+   * write's own quorum.
+   */
   replied(node: NodeId, reply: KeySummary): void {
     const { write, policy } = this.task;
     const summary = asSeenBy(write, reply);
     this.merged = this.merged === undefined ? summary : mergeSummaries(this.merged, summary);
     // A retry would replace later values if the read missed its first attempt. A ranked put then replaces nothing.
     const isRetryDestructive = policy.mayBeRetry && !policy.isRanked;
-    if (!summary.isPartial) this.settle(node, 'complete');
+    if (!summary.isPartial) this.settle(node, summary.mayHaveForgotten ? 'partial' : 'complete');
     else if (isRetryDestructive) this.settle(node, 'failed', { code: 'declined', reason: 'has lost data' });
     else this.settle(node, 'partial');
   }

@@ -93,6 +93,7 @@ class Put {
       receipts: [],
       sums: [],
       hasWrite: false,
+      mayHaveForgotten: false,
       isPartial: false,
     };
     return this.play({

@@ -130,15 +130,15 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   }
 
   private start(): WriteEffects {
-    return this.task.policy.readsFirst || this.isForwardedRetry
-      ? this.readSummaries('reading')
-      : this.store('tentative');
+    return this.task.policy.readsFirst || this.isRetriedPut ? this.readSummaries('reading') : this.store('tentative');
   }
 
-  /** A retry reads even if it has a context. Else it might go to the silent owner that has failed its first attempt. */
-  private get isForwardedRetry(): boolean {
-    if (!this.task.policy.isRanked || this.write.attempt !== 'retry') return false;
-    return this.writePlan.coordinators[0]?.node.id !== this.queries.self;
+  /**
+   * A retry reads even if it has a context. Else it might go to the silent owner that has failed its first attempt, or
+   * bring back a value that only other owners remember.
+   */
+  private get isRetriedPut(): boolean {
+    return this.task.policy.isRanked && this.write.attempt === 'retry';
   }
 
   private onReply({ from, message, reply, ms }: Replied<WriteMessage, WriteReply>): WriteEffects {
@@ -212,7 +212,9 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   }
 
   private continueRead(read: SummaryRead): WriteEffects {
-    switch (read.outcome()) {
+    const outcome = read.outcome();
+    if (outcome !== 'pending' && read.isInDoubt) return this.refuseForgottenRetry();
+    switch (outcome) {
       case 'pending':
         return read.next();
       case 'majority':
@@ -222,6 +224,14 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
       case 'failed':
         return this.task.policy.readsForReceipt && this.attempts.silent.length > 0 ? this.awaitOthers() : this.fail();
     }
+  }
+
+  /** Applied again, it could erase the writes that have followed its first attempt (rule retries-are-recognised). */
+  private refuseForgottenRetry(): WriteEffects {
+    const detail = 'the owners no longer know whether an earlier attempt of this write was applied: read the key';
+    const details = { outcome: 'unknown', retryable: false, epoch: this.task.view.epoch } as const;
+    this.state = ENDED;
+    return [{ kind: 'fail', error: new StoreError('quorum-not-met', detail, details) }];
   }
 
   /** This node was a hedge, and cannot store the operation. The coordinators that were asked before still may. */

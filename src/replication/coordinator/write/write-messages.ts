@@ -35,6 +35,8 @@ export interface WriteTask extends Pick<StoreMessage, 'write' | 'view' | 'zone' 
   readonly isForwarded: boolean;
   /** When the write has reached the cluster. Only for first attempts, except under LWW, and if it reads for its receipt. */
   readonly arrivedAt: Timestamp;
+  /** For the retry of a put or delete: when its first attempt was sent. Undefined before folder format 10. */
+  readonly firstSentMs?: number | undefined;
   /** The timestamp in the client's `Causal-Context`. */
   readonly readAt: Timestamp | undefined;
   readonly timeoutMs: number;

@@ -5,17 +5,19 @@ import { NO_TIMESTAMP, type Timestamp } from '../../../core/causality/timestamp.
 import { type KeySummary, writeSummary } from '../../../core/contexts/key-summary.ts';
 import { contextWithout, coverable, decodeEntries } from '../../../core/crdt/entries.ts';
 import { NO_STATES } from '../../../core/crdt/sum-states.ts';
-import { receiptsOf } from '../../../core/idempotency/receipts.ts';
+import { reachBackTo, receiptsOf } from '../../../core/idempotency/receipts.ts';
 import type { ObjectKey } from '../../../core/ids.ts';
 import { highestWinnerIn } from '../../../core/races/winners.ts';
 import { lastTimestamp } from '../../../core/reduction/reduction.ts';
 import { hasCrdtEntries } from '../../../core/versions/encoded-version.ts';
 import { LWW_FOREVER } from '../../../core/versions/kind.ts';
+import type { EncodedReceipt } from '../../../core/versions/receipt.ts';
 import { crdtEntriesIn, statsOf, valuesIn } from '../../../core/versions/sibling-stats.ts';
 import type { Clock } from '../../../platform/contracts/ports.ts';
 import type { RequestHandler } from '../../../platform/rpc/incoming.ts';
 import { defineMethod } from '../../../platform/rpc/method.ts';
 import type { PeerClocks } from '../../membership/failure-detection/peer-clocks.ts';
+import { SKEW_MS_MAX } from '../../membership/failure-detection/peer-clocks.ts';
 import type { ServingState } from '../../membership/serving-state.ts';
 import type { HintStore } from '../hints/hint-store.ts';
 import type { HybridClock } from '../hybrid-clock.ts';
@@ -40,18 +42,20 @@ export interface SummaryRequest extends KeyAddress {
   readonly purpose: (typeof PURPOSES)[number];
   /** The write's `Idempotency-Key`. The summary says whether it has a receipt. */
   readonly name: string | undefined;
+  /** For the retry of a put or delete: when its first attempt was sent. Since folder format 10. */
+  readonly firstSentMs?: number | undefined;
   /** Asks a fallback for what its hints hold. */
   readonly ofHints: boolean;
 }
 
 export interface KeySummariesDeps {
-  readonly replicas: Pick<Replicas, 'of'>;
+  readonly replicas: Pick<Replicas, 'of' | 'notedAttempt' | 'hasNotedAll'>;
   readonly hints: Pick<HintStore, 'mergedHint'>;
   readonly versions: Pick<NewVersions, 'receiptOf'>;
   readonly admit: Admit;
   readonly servingState: Pick<ServingState, 'isCatchingUp' | 'mayRead'>;
   readonly hlc: Pick<HybridClock, 'next'>;
-  readonly peerClocks: Pick<PeerClocks, 'isAhead'>;
+  readonly peerClocks: Pick<PeerClocks, 'isAhead' | 'nowMs'>;
   readonly lwwUntilOf: (key: ObjectKey) => Timestamp;
 }
 
@@ -86,7 +90,8 @@ export class KeySummaries {
     return peerClocks.isAhead && lwwUntilOf(key) === LWW_FOREVER ? ((latest + 1) as Timestamp) : hlc.next(latest);
   }
 
-  private summarize({ key, purpose, name }: SummaryRequest, filled: Container, isPartial: boolean): KeySummary {
+  private summarize(request: SummaryRequest, filled: Container, isPartial: boolean): KeySummary {
+    const { key, purpose, name } = request;
     const { siblings } = filled;
     const values = valuesIn(siblings);
     const needsSums = values !== siblings && (purpose === 'delete' || purpose === 'remove field');
@@ -94,15 +99,34 @@ export class KeySummaries {
     const ofEntries = values === siblings ? NO_TIMESTAMP : statsOf(siblings).crdtTimestamp;
     // A tombstone that only keeps a winner's place may have an earlier timestamp.
     const latest = Math.max(lastTimestamp(values), ofEntries, highestWinnerIn(values)?.rank ?? 0) as Timestamp;
+    const receipts = receiptsOf(values);
+    const hasReceipt = this.deps.versions.receiptOf(name, isOperation(purpose), siblings) !== undefined;
+    const attempt = hasReceipt ? 'applied' : this.forgottenAttempt(request, receipts);
     return {
       context: replaceableBy(purpose, filled),
       timestamp: isOperation(purpose) ? this.deps.hlc.next(latest) : this.timestampAfter(key, latest),
       latest,
-      receipts: receiptsOf(values),
+      receipts,
       sums: needsSums ? decodeEntries(siblings).entries.flatMap(({ state = [] }) => state) : NO_STATES,
-      hasWrite: this.deps.versions.receiptOf(name, isOperation(purpose), siblings) !== undefined,
+      hasWrite: attempt === 'applied',
+      mayHaveForgotten: attempt === 'unknown',
       isPartial,
     };
+  }
+
+  /** Whether this owner has applied an attempt of which the key has no receipt (rule retries-are-recognised). */
+  private forgottenAttempt(
+    request: SummaryRequest,
+    receipts: readonly EncodedReceipt[],
+  ): 'applied' | 'none' | 'unknown' {
+    const { replicas, peerClocks } = this.deps;
+    const { partition, name, firstSentMs, ofHints } = request;
+    if (name === undefined || firstSentMs === undefined || ofHints) return 'none';
+    if (replicas.notedAttempt(request, name) !== undefined) return 'applied';
+    const [nowMs, sinceMs] = [peerClocks.nowMs(), firstSentMs - 2 * SKEW_MS_MAX];
+    return reachBackTo(receipts, sinceMs, nowMs) || replicas.hasNotedAll(partition, nowMs - sinceMs)
+      ? 'none'
+      : 'unknown';
   }
 }
 
@@ -138,6 +162,7 @@ export function summaryHandler({ summaries, servingState, clock }: SummaryHandle
 export function writeSummaryRequest(out: ByteWriter, request: SummaryRequest): void {
   writeAddress(out, request);
   out.u8(2 * PURPOSES.indexOf(request.purpose) + Number(request.ofHints)).string(request.name ?? '');
+  if (request.firstSentMs !== undefined) out.varint(request.firstSentMs);
 }
 
 function readSummaryRequest(source: ByteReader): SummaryRequest {
@@ -146,6 +171,7 @@ function readSummaryRequest(source: ByteReader): SummaryRequest {
   const purpose = PURPOSES[code >> 1];
   if (purpose === undefined) throw new DecodeError('a summary for an unknown purpose');
   const name = source.string() || undefined;
+  const firstSentMs = source.remaining === 0 ? undefined : source.varint();
   source.end();
-  return { epoch, partition, key, purpose, name, ofHints: code % 2 === 1 };
+  return { epoch, partition, key, purpose, name, firstSentMs, ofHints: code % 2 === 1 };
 }

@@ -33,6 +33,7 @@ import type { Sequence } from '../../../platform/contracts/ports.ts';
 import type { ExpiryIndex } from '../expiry/expiry-index.ts';
 import type { RetainedData } from '../expiry/retained-data.ts';
 import type { CapacityGuard } from '../writes/capacity-guard.ts';
+import type { ReceiptTable } from '../writes/receipt-table.ts';
 import { ContentHash, type SiblingHash } from './content-hash.ts';
 import { DamagedKeys, type DamageTotals } from './damaged-records.ts';
 import { DeferredDots } from './deferred-dots.ts';
@@ -65,6 +66,7 @@ export interface SharedParts {
   readonly capacity: CapacityGuard;
   readonly dotLogs: DotLogs;
   readonly damaged: DamageTotals;
+  readonly receipts: ReceiptTable;
 }
 
 export interface PartitionReplicaDeps extends ReplicaSyncDeps, KeyFactsDeps {
@@ -246,8 +248,9 @@ export class PartitionReplica implements ReplicaKeys {
     const container = this.sync.withoutLateWrites(key, remote, mine);
     const { kind, change } = reconcile(mine, { container, dots }, this.factsOf(key));
     if (kind !== 'changed') this.deferOwedWrite(key, change);
-    if (kind === 'unchanged') return this.deps.store.unflushed(this.partition, key);
     if (kind === 'needs-actor') throw noActorYet();
+    this.deps.receipts.note(key, remote.siblings, mine.siblings);
+    if (kind === 'unchanged') return this.deps.store.unflushed(this.partition, key);
     const { ownDeletes, sequence } = this.commit(key, mine, change, (after) => {
       if (claim !== 'unlimited') this.deps.capacity.checkDisk(mine, this.withoutLosers(key, after), claim);
     });

@@ -217,8 +217,8 @@ export class CrdtOperations {
     return typesIn(visible(siblings, lwwUntil(key), nowMs()));
   }
 
-  private fingerprint(idempotencyKey: string): number {
-    return Number(this.deps.hash64(idempotencyKey) >> FINGERPRINT_SHIFT);
+  fingerprint(text: string): number {
+    return Number(this.deps.hash64(text) >> FINGERPRINT_SHIFT);
   }
 }
 

@@ -182,9 +182,21 @@ export class NewVersions {
     return this.deps.hlc.reserve(sequence);
   }
 
-  /** The dots of an earlier attempt with the same `Idempotency-Key`. Errors: idempotency-mismatch. */
-  dotsOfFirstAttempt(write: ClientWrite, { siblings }: Container): readonly Dot[] | undefined {
-    const receipt = this.receiptOf(write.idempotencyKey, write.change.kind === 'operate', siblings);
+  /** A hash that fits into a number. */
+  fingerprint(text: string): number {
+    return this.operations.fingerprint(text);
+  }
+
+  /**
+   * The dots of an earlier attempt with the same `Idempotency-Key`: by the key's receipt, or else by one that it has
+   * `forgotten`. Errors: idempotency-mismatch.
+   */
+  dotsOfFirstAttempt(
+    write: ClientWrite,
+    { siblings }: Container,
+    forgotten?: FirstAttempt,
+  ): readonly Dot[] | undefined {
+    const receipt = this.receiptOf(write.idempotencyKey, write.change.kind === 'operate', siblings) ?? forgotten;
     if (receipt === undefined || receipt.digest === this.digest(write)) return receipt?.dots;
     throw new StoreError('idempotency-mismatch', MISMATCH_DETAIL, { field: 'Idempotency-Key', retryable: false });
   }
