@@ -6,6 +6,7 @@
 export const EXCUSES = {
   'all owners with the write lost their folders': "the loss of any `w - 1` nodes' data folders",
   'no majority had the delete': 'Once a majority of the owners has a delete',
+  'a delete had no rank before the upgrade': 'a put that races with a delete can still be read, and then vanish',
   'no majority had the put': 'the earlier put can win',
   'no majority had the first attempt': 'if both attempts reach a majority of the owners',
   'the write read no majority': 'if the read before either put has reached no majority',

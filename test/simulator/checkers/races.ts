@@ -11,6 +11,7 @@ import { NEVER, type Race, type RacingRead, type RacingWrite } from '../workload
 import { describeWrite, isInFlight } from '../workloads/racing-clients.ts';
 import type { Machine } from '../world/machine.ts';
 import { wallMsOf } from '../world/world.ts';
+import { whyNoOrder } from './one-order.ts';
 import { ownedContainers } from './stored-data.ts';
 
 /** Timestamps count whole milliseconds. */
@@ -29,6 +30,8 @@ const RESOLUTION_MS = 2;
  *   majority had acknowledged it.
  * - `twice`: No read shows a write twice, and a put that may leave siblings is stored at most once for each attempt.
  * - `racing puts`: No read shows two blind puts that each had a majority to read, unless one was stored again.
+ * - `one order`: If all writes to a key are blind and need majorities, it is a register: they and the reads of a majority
+ *   have one order that agrees with real time. A write with several attempts takes one place in it.
  * - `flips`: A put without an `Idempotency-Key` that was shown, and then not shown, is never shown again.
  */
 export function checkRaces(simulation: Simulation): void {
@@ -54,6 +57,25 @@ class RaceChecker {
       this.checkOutcome(write);
       if (!isKeyed(write) && isLastingPut(write)) this.checkFlips(write, ofMajority);
     }
+    this.checkOrder(ofMajority);
+  }
+
+  /** `racing puts` judges the reads that show siblings. */
+  private checkOrder(reads: readonly RacingRead[]): void {
+    const writes = this.race.writes.filter(mayBeApplied);
+    const isChecked = (write: RacingWrite): boolean =>
+      write.token === undefined && write.operation.level === 'quorum' && this.readsMajority(write);
+    const mayExpire = ({ operation }: RacingWrite): boolean =>
+      operation.kind === 'put' && operation.ttlMs !== undefined;
+    if (this.race.isLww || !writes.every(isChecked) || writes.some(mayExpire)) return;
+    if (reads.some(({ shown }) => shown.length > 1)) return;
+    this.simulation.tally.judged('one order', writes.length + reads.length);
+    const why = whyNoOrder(writes, reads);
+    if (why === undefined) return;
+    const isUnranked = ({ operation, isBeforeUpgrade }: RacingWrite): boolean =>
+      operation.kind === 'delete' && isBeforeUpgrade;
+    const excuse = writes.some(mayHaveRaced) ? 'a retry raced' : undefined;
+    this.report('one order', why, writes.some(isUnranked) ? 'a delete had no rank before the upgrade' : excuse);
   }
 
   /** What the owners store, as a read after all others. Each drops expired values in its own time. */

@@ -12,6 +12,7 @@ import {
 } from '../../../src/core/ids.ts';
 import { isPageKey } from '../../../src/core/pages/page-keys.ts';
 import { visible } from '../../../src/core/reduction/reduction.ts';
+import { TIMEOUT_MS_MAX } from '../../../src/core/timeout.ts';
 import { hasCrdtEntries } from '../../../src/core/versions/encoded-version.ts';
 import { headOf } from '../../../src/core/versions/version.ts';
 import type { Store } from '../../../src/platform/contracts/ports.ts';
@@ -27,7 +28,8 @@ import { whyStillStored } from './wrong-clocks.ts';
 export const ALL = 1_000_000;
 /** A value that has just expired may still be there. */
 const GRACE_MS = 5000;
-const TOMBSTONE_MS_MAX = 30_000;
+/** The longest timeout of a request, and then as long as one may stay after it is due. */
+const TOMBSTONE_MS = { ahead: TIMEOUT_MS_MAX + 10_000, overdue: 30_000 };
 /** What had to stay is looked at again within an hour, and may have gone by then. */
 const AGAIN_MS = 3_600_000;
 
@@ -207,7 +209,7 @@ export function checkRemains(simulation: Simulation): void {
 function checkTombstones(simulation: Simulation): void {
   for (const { machine, key, sibling, expiresMs } of storedTombstones(simulation)) {
     const leftMs = expiresMs - (machine.node?.membership.peerClocks.nowMs() ?? 0);
-    if (Math.abs(leftMs) > TOMBSTONE_MS_MAX)
+    if (leftMs > TOMBSTONE_MS.ahead || -leftMs > TOMBSTONE_MS.overdue)
       simulation.violatedUnless(
         whyStillStored(simulation, machine, [sibling]),
         'remains',

@@ -231,7 +231,7 @@ interface StoredTombstone {
   readonly expiresMs: number;
 }
 
-/** The tombstones that owners have of the keys with siblings. They keep the receipts of forwarded puts. */
+/** The tombstones that owners have of the keys with siblings. They keep receipts, or the places of winners. */
 export function storedTombstones(simulation: Simulation): readonly StoredTombstone[] {
   return [...simulation.history.keys()].flatMap((key) =>
     ownedContainers(simulation, key).flatMap(({ machine, stored }) =>

@@ -37,7 +37,11 @@ export function drawRacePlan(seed: number): Plan {
     : [];
   const outages = drawOutages(dice, shape, healMs);
   const losesFolder = outages.some(({ kind }) => kind === 'wipe');
-  const habits = { ...drawHabits(dice, losesFolder), ...(fillsKeys && { lww: 0, keyed: 0, blind: 1, readsOne: 0.8 }) };
+  const habits = {
+    ...drawHabits(dice, losesFolder),
+    ...(new Dice(mix(seed, DENSE) + 3).chance(0.25) && REGISTERS),
+    ...(fillsKeys && { lww: 0, keyed: 0, blind: 1, readsOne: 0.8 }),
+  };
   const races = Array.from({ length: agreedOperations.length > 0 ? 0 : RACES }, (_, key) =>
     drawRace(dice, shape, habits, key, between(dice, START_MS, 0.8 * healMs)),
   );
@@ -109,7 +113,15 @@ interface Habits {
   readonly sloppy: number;
   readonly readsOne: number;
   readonly levels: readonly QuorumLevel[];
+  /** The numbers of reads that a key may get. */
+  readonly reads: readonly number[];
 }
+
+/** Default requests without contexts, which must have one order. */
+const REGISTERS: Partial<Habits> = {
+  ...{ lww: 0, blind: 1, deletes: 0.4, expiry: 0, sloppy: 0, readsOne: 0 },
+  ...{ levels: ['quorum'], reads: [6, 12] },
+};
 
 /** A hint may be all that is left of a write after a folder is lost, and no quorum read would find it. */
 function drawHabits(dice: Dice, losesFolder: boolean): Habits {
@@ -128,6 +140,7 @@ function drawHabits(dice: Dice, losesFolder: boolean): Habits {
       ['quorum', 'one', 'one', 'one'],
       ['quorum', 'one', 'local_quorum', 'local_quorum'],
     ]),
+    reads: [0, 0, 2, 6],
   };
 }
 
@@ -166,7 +179,7 @@ function drawRace(
     timeoutMs: 1000,
   });
   const writes = Array.from({ length: Math.min(dice.whole(2, WRITES_MAX), dice.whole(2, WRITES_MAX)) }, write);
-  return [...writes, ...Array.from({ length: dice.pick([0, 0, 2, 6]) }, read)].sort((a, b) => a.atMs - b.atMs);
+  return [...writes, ...Array.from({ length: dice.pick(habits.reads) }, read)].sort((a, b) => a.atMs - b.atMs);
 }
 
 /** Late and lost messages, and slow links, disks and processes. */
