@@ -117,6 +117,17 @@ it('a put that follows a delete stays, although the clock of the delete was ahea
   expect(await settled()).toEqual([['next'], ['next'], ['next']]);
 });
 
+it('a put that follows a delete with w=1 stays, although it has missed that delete and its clock', async () => {
+  const { cluster, write, withhold, settled } = await start();
+  cluster.wallAheadMs.set('n1', 400);
+  withhold((from) => from === 'n1');
+  await write('n1', remove('k', { w: 1 }));
+  for (const id of ['n2', 'n3']) cluster.cut('n1', id);
+  await write('n2', put('k', 'next'));
+  for (const id of ['n2', 'n3']) cluster.mend('n1', id);
+  expect(await settled()).toEqual([['next'], ['next'], ['next']]);
+});
+
 it('a delete hides no concurrent put that has a context', async () => {
   const { write, readAt, withhold, settled } = await start();
   const { context } = await readAt('n1');

@@ -64,7 +64,7 @@ class RaceChecker {
   private checkOrder(reads: readonly RacingRead[]): void {
     const writes = this.race.writes.filter(mayBeApplied);
     const isChecked = (write: RacingWrite): boolean =>
-      write.token === undefined && write.operation.level === 'quorum' && this.readsMajority(write);
+      write.token === undefined && this.needsMajority(write) && this.readsMajority(write);
     const mayExpire = ({ operation }: RacingWrite): boolean =>
       operation.kind === 'put' && operation.ttlMs !== undefined;
     if (this.race.isLww || !writes.every(isChecked) || writes.some(mayExpire)) return;
@@ -239,6 +239,11 @@ class RaceChecker {
     return this.simulation.racing.events.some(
       ({ key, dot, write }) => key === this.race.key && sameDot(dot, copy) && write?.majorityZone === ALL_ZONES,
     );
+  }
+
+  private needsMajority({ operation: { level, sloppy } }: RacingWrite): boolean {
+    const { nodes, n } = this.simulation.plan.shape;
+    return level === 'quorum' && (!sloppy || nodes === n);
   }
 
   private isLocal({ operation }: RacingWrite): boolean {

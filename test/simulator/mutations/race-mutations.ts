@@ -1,5 +1,9 @@
 import type { Mutation } from './mutation.ts';
 
+const RANKED = { rule: 'deletes-are-ranked', test: 'test/integration/writes/ranked-deletes.test.ts' } as const;
+const RECOGNISED = { rule: 'retries-are-recognised', test: 'test/integration/writes/forgotten-retries.test.ts' } as const;
+const PAGES = { rule: 'retries-stay-remembered', test: 'test/integration/writes/marked-receipts.test.ts' } as const;
+
 /** The read before a write, and the order that decides between racing writes and their copies. */
 export const RACE_MUTATIONS: readonly Mutation[] = [
   {
@@ -203,5 +207,85 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
     checkers: ['twice', 'back'],
     seedsMax: 1,
     scenario: 'a forwarded put reaches its owner late, after a delete',
+  },
+  {
+    name: 'in a simulation, a delete has no rank',
+    rule: 'deletes-are-ranked',
+    file: 'replication/coordinator/write/read-before-write.js',
+    find: '|| task.isRankedDelete',
+    replace: '',
+    checkers: ['one order'],
+    among: 'dense plans',
+    seedsMax: 400,
+  },
+  {
+    name: 'a delete with w=1 has a rank',
+    file: 'replication/coordinator/write/eventual-writes.js',
+    find: '!isBelowMajority(w, state.n) &&',
+    replace: '',
+    ...RANKED,
+  },
+  {
+    name: 'the expiry of a winner leaves no tombstone',
+    file: 'core/reduction/value.js',
+    find: 'winnerOf(sibling, head) ?? {}',
+    replace: '{}',
+    ...RANKED,
+  },
+  {
+    name: 'the tombstone of a winner goes when its time has passed',
+    file: 'core/reduction/value.js',
+    find: '!hasAllLosers(rank, isStable) ||',
+    replace: '',
+    ...RANKED,
+  },
+  {
+    name: 'a put does not lose to a winner that was replaced',
+    file: 'core/races/rank.js',
+    find: 'heir.replacedWinner === undefined',
+    replace: 'true',
+    ...RANKED,
+  },
+  {
+    name: 'an owner forgets its winner if the write that replaces it has not known it',
+    file: 'core/reduction/reconcile.js',
+    find: ', ...ofWinners]',
+    replace: ']',
+    ...RANKED,
+  },
+  {
+    name: 'a read shows the loser of a winner that only one reply still has',
+    file: 'replication/coordinator/read/eventual-reads.js',
+    find: 'replaced.length > 0 &&',
+    replace: 'false &&',
+    ...RANKED,
+  },
+  {
+    name: 'an owner notes no receipt of the writes that it merges',
+    file: 'replication/replica/partition/partition-replica.js',
+    find: 'this.deps.receipts.note(key, remote.siblings, mine.siblings);',
+    replace: '',
+    ...RECOGNISED,
+  },
+  {
+    name: 'a table of receipts counts as complete after a restart',
+    file: 'replication/replica/replicas.js',
+    find: 'monotonicMs() - sinceMs > ms',
+    replace: 'monotonicMs() > 0',
+    ...RECOGNISED,
+  },
+  {
+    name: 'a context covers a page of marks',
+    file: 'core/causality/container.js',
+    find: 'withoutMarkPages(siblingsIn(siblings, context))',
+    replace: 'siblingsIn(siblings, context)',
+    ...PAGES,
+  },
+  {
+    name: 'a page of marks hides no copy',
+    file: 'core/races/rank.js',
+    find: 'page.marks && markNamed',
+    replace: 'false && markNamed',
+    ...PAGES,
   },
 ];

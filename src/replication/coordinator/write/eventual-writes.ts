@@ -1,5 +1,6 @@
 /** A client's write to an eventual bucket (siblings or LWW): checks the request, runs its machine, makes the result. */
 
+import { isBelowMajority } from '../../../core/quorum/quorum-spec.ts';
 import { EMPTY_DOTS } from '../../../core/causality/dot-set.ts';
 import { NO_TIMESTAMP } from '../../../core/causality/timestamp.ts';
 import { isSloppyBucket, lwwUntil } from '../../../core/cluster/bucket-properties.ts';
@@ -211,7 +212,7 @@ export function checkedTask(
     isBatched,
     batchSize,
     isLww,
-    ranksDeletes: !isLww && deps.hasFormat(FIRST_WITH_RANKED_DELETES),
+    isRankedDelete: change.kind === 'delete' && !isLww && mayRankDelete(deps, view, write),
     r,
     isForwarded: false,
     arrivedAt,
@@ -226,6 +227,15 @@ function ttlMsOfWrite(view: MembershipView, request: WriteRequest): number | und
   const { change, ttlMs } = request;
   if (change.kind !== 'operate') return ttlMsOf(view, request);
   return ttlMs !== undefined || onlyRemoves(change.operation) ? ttlMs : ttlMsOf(view, request);
+}
+
+/**
+ * A delete that a minority may acknowledge gets no rank. A later put could miss it, take an earlier timestamp from a
+ * slower clock, and be hidden.
+ */
+function mayRankDelete(deps: EventualDeps, { state }: MembershipView, { w, sloppy }: WriteToStore): boolean {
+  const mayCountFallbacks = sloppy && state.members.length > state.n;
+  return !isBelowMajority(w, state.n) && !mayCountFallbacks && deps.hasFormat(FIRST_WITH_RANKED_DELETES);
 }
 
 /** The first folder format whose nodes say whether they may have forgotten the first attempt of a retry. */

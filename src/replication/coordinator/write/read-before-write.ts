@@ -73,7 +73,7 @@ export function isAheadOfRetries(
 
 /** The write after its read. `majorityZone`: where a majority has replied, or `ALL_ZONES`. Undefined if none has. */
 export function withSummary(
-  task: Pick<WriteTask, 'write' | 'policy' | 'isLww' | 'ranksDeletes' | 'arrivedAt'>,
+  task: Pick<WriteTask, 'write' | 'policy' | 'isLww' | 'isRankedDelete' | 'arrivedAt'>,
   summary: KeySummary,
   majorityZone: string | undefined,
 ): WriteToStore {
@@ -89,7 +89,7 @@ export function withSummary(
   // It may be a retry whose receipt the read has missed, so it must neither replace nor outrank any value.
   if (isRanked && majorityZone === undefined && write.idempotencyKey !== undefined && !isAheadOfRetries(task, summary))
     return withFields(write, { context: EMPTY_DOTS, timestamp, rank: LOWEST_RANK, isBlind: true });
-  const zone = isRanked || (task.ranksDeletes && write.change.kind === 'delete') ? majorityZone : undefined;
+  const zone = isRanked || task.isRankedDelete ? majorityZone : undefined;
   return withFields(write, { context, timestamp, receipts, sums, isBlind: true, majorityZone: zone });
 }
 

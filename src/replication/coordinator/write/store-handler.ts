@@ -43,7 +43,7 @@ function coordinate(deps: EventualDeps, message: StoreMessage, timeoutMs: number
   const arrivedAt = Math.min(write.timestamp ?? Infinity, deps.hlc.next(NO_TIMESTAMP)) as Timestamp;
   const machine = new WriteMachine(deps, {
     ...{ write, policy, view, zone, timeoutMs, arrivedAt, isForwarded: true },
-    ...{ isBatched: false, batchSize: 0, isLww: false, ranksDeletes: false, r: undefined, readAt: undefined },
+    ...{ isBatched: false, batchSize: 0, isLww: false, isRankedDelete: false, r: undefined, readAt: undefined },
   });
   drive(deps, { machine, channels: deps.writeChannels, timeoutMs, ...listener });
 }

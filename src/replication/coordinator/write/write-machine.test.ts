@@ -71,7 +71,7 @@ class Put {
         arrivedAt: NO_TIMESTAMP,
         batchSize: 0,
         isLww,
-        ranksDeletes: !isLww,
+        isRankedDelete: false,
         r,
         readAt: undefined,
         timeoutMs: 2000,

@@ -27,8 +27,8 @@ export interface WriteTask extends Pick<StoreMessage, 'write' | 'view' | 'zone' 
   /** How many writes its batch has; 0 if it is in none. */
   readonly batchSize: number;
   readonly isLww: boolean;
-  /** Whether a blind delete is ranked like a put (rule deletes-are-ranked). Not under LWW, or before folder format 10. */
-  readonly ranksDeletes: boolean;
+  /** The write is a delete that gets a rank if it is blind, and reads a majority (rule deletes-are-ranked). */
+  readonly isRankedDelete: boolean;
   /** The quorum of the read before the write, if the client or the bucket has chosen one. */
   readonly r: QuorumLevel | undefined;
   /** Another node has received the write, and asks this one to coordinate it. */
