@@ -22,9 +22,9 @@ export const ENVELOPE = { notice: 0, request: 1, reply: 2, failure: 3, due: 4 } 
 
 const MARKED_FORMATS = { least: 8, latest: 10 } as const;
 
-/** Announces the format of the sender's data folder. */
+/** Announces the format of the sender's data folder, if it has one. */
 export function writeFormatMark(writer: ByteWriter, format: number): ByteWriter {
-  return writer.u8(format - 1);
+  return format < MARKED_FORMATS.least ? writer : writer.u8(format - 1);
 }
 
 /** The folder format that this first byte of an envelope announces. Undefined if it is no such mark. */

@@ -54,6 +54,8 @@ async function textOf(bucket: string, key: string): Promise<string> {
 /** The Redis client's node, which must stay up. It has the previous release at first. */
 let redisNode = 'n5';
 
+const increment = async (): Promise<void> => void (await client.counter('plain', 'turns').increment());
+
 /** Clients that wait for each response, and check it. None may get an error. */
 const CLIENTS: readonly ((turn: number) => Promise<void>)[] = [
   async (turn) => {
@@ -70,11 +72,7 @@ const CLIENTS: readonly ((turn: number) => Promise<void>)[] = [
     await client.put('locks', 'k', `${turn}`, { idempotencyKey: `${turn}` });
     expect(await textOf('locks', 'k')).toBe(`${turn}`);
   },
-  () =>
-    client
-      .counter('plain', 'turns')
-      .increment()
-      .then(() => {}),
+  increment,
   async (turn) => {
     const set = client.set('sets', 'busy');
     await set.add(`${turn}`, { expires: LATE });
@@ -149,5 +147,5 @@ it('loses no write, fails no request, and sets keep their expiry', async () => {
     expect(await setAtEachNode(key)).toEqual(lateSet(key, ['first']));
   }
   expect(await setAtEachNode('busy')).toEqual(lateSet('busy', ['first']));
-  expect(await client.counter('plain', 'turns').get({ r: 'all' })).toBe(turns[2]);
+  expect(await client.counter('plain', 'turns').get({ r: 'all' })).toBe(turns[CLIENTS.indexOf(increment)]);
 });
