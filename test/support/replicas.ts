@@ -2,6 +2,7 @@ import type { DotSet } from '../../src/core/causality/dot-set.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAfter } from '../../src/core/causality/timestamp.ts';
 import { nodeId } from '../../src/core/ids.ts';
 import { DELETE, type KeyChange } from '../../src/core/key-change.ts';
+import { LWW_FOREVER } from '../../src/core/versions/kind.ts';
 import type { MembershipView } from '../../src/replication/membership/membership-view.ts';
 import type { KeyAddress } from '../../src/replication/replica/messages/key-address.ts';
 import { Replicas, type ReplicasDeps } from '../../src/replication/replica/replicas.ts';
@@ -13,7 +14,7 @@ import { openTestStore } from './storage.ts';
 export function plainVersions(
   until: Timestamp = NO_TIMESTAMP,
   nowMs = () => 0,
-): Pick<ReplicasDeps, 'versions' | 'lwwUntil' | 'lwwProof' | 'nowMs' | 'hasFormat' | 'safeActor' | 'writingActor'> {
+): Pick<ReplicasDeps, 'versions' | 'lwwUntil' | 'lwwProof' | 'nowMs' | 'keepsWinners' | 'safeActor' | 'writingActor'> {
   const lwwUntil = () => until;
   let last = NO_TIMESTAMP;
   const hlc = {
@@ -34,7 +35,7 @@ export function plainVersions(
     lwwUntil,
     lwwProof: { until: lwwUntil, request: () => {} },
     nowMs,
-    hasFormat: () => true,
+    keepsWinners: () => until !== LWW_FOREVER,
     safeActor: () => undefined,
     writingActor: () => undefined,
   };

@@ -3,6 +3,7 @@
 import type { CounterBounds } from '../../src/core/crdt/operation.ts';
 import { DELETE, type KeyChange, type Operate } from '../../src/core/key-change.ts';
 import { type Patch, readPatch } from '../../src/core/patches/patch.ts';
+import { TIMEOUT_MS_MAX } from '../../src/core/timeout.ts';
 import { StoreError } from '../../src/platform/contracts/errors.ts';
 import type { GetRequest, GetResult, WriteRequest } from '../../src/replication/coordinator/api.ts';
 
@@ -57,3 +58,6 @@ export function patchWith(patch: object): Patch {
   const format = Array.isArray(patch) ? 'patch' : 'merge';
   return readPatch(format, JSON.stringify(patch), (field, reason) => new RangeError(`${field}: ${reason}`));
 }
+
+/** After this time, the tombstone of a delete has gone from a healthy cluster: the longest timeout, and some syncs. */
+export const TOMBSTONES_GONE_MS = TIMEOUT_MS_MAX + 20_000;

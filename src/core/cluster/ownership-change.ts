@@ -26,7 +26,7 @@
  *    back is safe at any time, even on a false report: until the switch, every request needs a quorum of the old
  *    owners. A switched partition never steps back, because its reads no longer do.
  * 8. The next owners of a suspended partition keep their replicas, but none of their steps: they miss writes. Before it
- *    is joint again, they hand over what only they have, like former owners. The next owners sync only with the old
+ *    is joint again, they hand over what only they have to an old owner. The next owners sync only with the old
  *    ones, so a version that Paxos has left on one of them could otherwise turn up after all promises are forgotten.
  */
 import { type Epoch, epoch, type MemberNumber, partition as partitionAt } from '../ids.ts';

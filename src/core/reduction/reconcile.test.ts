@@ -37,7 +37,7 @@ class Owner implements OwnerFacts {
   lwwUntil = () => this.until;
   provenLwwUntil = () => this.until;
   nowMs = () => 0;
-  hasFormat = () => true;
+  keepsWinners = () => this.until !== LWW_FOREVER;
   safeActor = () => (this.hasActor ? this.actor : undefined);
   writingActor = () => this.safeActor();
   lastOwnCounter = (of: Actor) => lastCounter(this.causalClock, of);

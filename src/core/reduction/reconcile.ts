@@ -25,11 +25,9 @@ import { filtered } from '../lists.ts';
 import { deleteOfLosers, rankedValuesIn } from '../races/rank.ts';
 import { withSharedTouches } from '../races/shared-touches.ts';
 import { tombstonesOfWinners } from '../races/winner-remnants.ts';
-import { FIRST_WITH_RANKED_DELETES } from '../races/winners.ts';
 import { isPlain } from '../versions/encoded-version.ts';
 import { LWW_FOREVER } from '../versions/kind.ts';
 import { valuesIn } from '../versions/sibling-stats.ts';
-import { areLinearizable } from './linearizable.ts';
 import { lacksValueOf, reducedUntil } from './reduction.ts';
 
 /** What an owner knows beside the key's siblings. Most merges need only the clock, so the rest is asked on demand. */
@@ -40,8 +38,8 @@ export interface OwnerFacts {
   /** The same, as far as it is proven (rule drop-on-proof). */
   provenLwwUntil(): Timestamp;
   nowMs(): number;
-  /** Whether the owner's data folder has this format or a later one. */
-  hasFormat(format: number): boolean;
+  /** Whether the places of the key's winners must outlast them (rule deletes-are-ranked). */
+  keepsWinners(): boolean;
   /** The actor for writes that a merge must not omit, even while the owner catches up. */
   safeActor(): Actor | undefined;
   /** The actor for writes that can wait. */
@@ -137,12 +135,10 @@ export function keepRemnants(
 
 const mayLeaveRemnant = ({ version }: Sibling): boolean => !isPlain(version) || hasTouch(version);
 
-/** Under LWW, timestamps decide instead. A linearizable version replaces all others for good. */
 function tombstonesOfReplacedWinners(before: Siblings, after: Container, facts: OwnerFacts): readonly Uint8Array[] {
   const gone = filtered(valuesIn(before), ({ dot }) => !hasSibling(after, dot));
   const tombstones = gone.length === 0 ? NONE : tombstonesOfWinners(gone, valuesIn(after.siblings), facts.nowMs());
-  if (tombstones.length === 0 || areLinearizable(after.siblings)) return NONE;
-  return facts.hasFormat(FIRST_WITH_RANKED_DELETES) && facts.lwwUntil() !== LWW_FOREVER ? tombstones : NONE;
+  return tombstones.length > 0 && facts.keepsWinners() ? tombstones : NONE;
 }
 
 /** Deletes the values that lose by their rank (rule ranked-races). They stay hidden while the owner may not write. */

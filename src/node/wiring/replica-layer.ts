@@ -1,7 +1,11 @@
 import { NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts';
-import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
+import { consistencyOf, lwwUntil } from '../../core/cluster/bucket-properties.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
+import { bucketOf } from '../../core/ids.ts';
+import { FIRST_WITH_RANKED_DELETES } from '../../core/races/winners.ts';
+import { LWW_FOREVER } from '../../core/versions/kind.ts';
 import type { Calls } from '../../platform/rpc/calls.ts';
+import type { MembershipView } from '../../replication/membership/membership-view.ts';
 import { Recovery } from '../../replication/recovery/recovery.ts';
 import { LwwProof } from '../../replication/replica/expiry/lww-proof.ts';
 import { Fallback } from '../../replication/replica/hints/fallback.ts';
@@ -72,6 +76,12 @@ export function serveReplicas({ common, ports }: NodeBase, replica: ReplicaLayer
   replica.recovery.serve(calls);
 }
 
+/** Under LWW, timestamps decide instead. A bucket that is linearizable, or being deleted, accepts no such put. */
+function hasRacingPuts(view: MembershipView | undefined, key: ObjectKey): boolean {
+  if (view === undefined) return true;
+  return consistencyOf(view.state, bucketOf(key)) === 'eventual' && lwwUntil(view.state, key) !== LWW_FOREVER;
+}
+
 function createReplicas({ config, ports, membership, common, nowMs }: NodeBase, hooks: Hooks) {
   const { observer, onUnsentDelete, withoutSpent } = hooks;
   const { self, store, currentView, servingState } = common;
@@ -100,6 +110,7 @@ function createReplicas({ config, ports, membership, common, nowMs }: NodeBase, 
     nowMs,
     lwwUntil: lwwUntilOf,
     lwwProof,
+    keepsWinners: (key) => common.hasFormat(FIRST_WITH_RANKED_DELETES) && hasRacingPuts(currentView(), key),
     isViewOutdated: () => membership.isViewOutdated,
     ownActor: () => servingState.actor,
     safeActor: () => servingState.safeActor,

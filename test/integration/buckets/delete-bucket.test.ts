@@ -7,7 +7,7 @@ import { connectRedis } from '../../support/cluster-redis.ts';
 import { InProcessCluster, type InProcessOptions } from '../../support/in-process-cluster.ts';
 import { isHeartbeat, isRaft, isReply, requestMethod, withoutDeadline } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';
-import { errorOf, get, put, valuesOf } from '../../support/requests.ts';
+import { errorOf, get, put, TOMBSTONES_GONE_MS, valuesOf } from '../../support/requests.ts';
 
 async function started(options: InProcessOptions = {}) {
   const cluster = new InProcessCluster({ partitions: 4, remembersWrites: true, ...options });
@@ -176,7 +176,9 @@ describe('the deletion of a bucket (bucket-stays-deleted)', () => {
     cluster.restore('n3', copy);
     await cluster.start(['n3']);
     await cluster.pass(6000);
-    expect([await values('k', { r: 1 }, 'n3'), stored()]).toEqual([[], ['b\0new']]);
+    expect(await values('k', { r: 1 }, 'n3')).toEqual([]);
+    await cluster.pass(TOMBSTONES_GONE_MS);
+    expect(stored()).toEqual(['b\0new']);
   });
 
   it.each(['n1', 'n3'])('lets %s retry a conversion while only an older copy of a folder has a key', async (node) => {

@@ -154,7 +154,7 @@ describe('in a cluster of three', () => {
   });
 
   it('no node reports a key as absent while its delete is not yet on disk (reply-after-flush)', async () => {
-    const { context } = await write('n1', put('k', 'v', { w: 'all' }));
+    const { context } = await write('n1', put('k', 'v', { w: 'all', isNewKey: true }));
     for (const id of cluster.ids) cluster.disk(id).hold();
     const deleted = api('n1').keys.write(remove('k', { context, timeoutMs: 60_000 }));
     await cluster.pass(5);

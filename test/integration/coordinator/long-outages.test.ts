@@ -186,7 +186,7 @@ it('heartbeats from before a delete do not prove that their sender has no hint o
 });
 
 it.each([
-  { without: 'one owner', bytesPerExpiredValue: 0, lwwValuesMax: 1 },
+  { without: 'one owner', bytesPerExpiredValue: 30, lwwValuesMax: 1 },
   { without: 'a metadata leader', bytesPerExpiredValue: 30, lwwValuesMax: 17 },
   { without: 'both', bytesPerExpiredValue: 30, lwwValuesMax: 17 },
 ])(

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { OWN_VERSIONS } from '../../../src/platform/rpc/transport/handshake.ts';
 import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
-import { storedIdentity } from '../../../src/storage/folder-format/identity.ts';
+import { OPENING_FORMAT, storedIdentity } from '../../../src/storage/folder-format/identity.ts';
 import { backupOf, restoreFolders, restoreTo } from '../../support/backups.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { redisUpdate } from '../../support/redis-updates.ts';
@@ -235,5 +235,7 @@ it('sums and keepttl work beside the previous release', async () => {
   const { cluster, write } = await start('n5');
   for (const number of upTo(2)) await write(ticket(number));
   expect([await write(addKeepingTtl()), await write(ticket(1))]).toEqual([['3'], ['1']]);
-  expect(new Set(cluster.ids.map((id) => storedIdentity(cluster.store(id))?.format))).toEqual(new Set([8]));
+  expect(new Set(cluster.ids.map((id) => storedIdentity(cluster.store(id))?.format))).toEqual(
+    new Set([OPENING_FORMAT.format]),
+  );
 });

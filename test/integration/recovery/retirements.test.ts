@@ -22,7 +22,7 @@ import { containerOf } from '../../support/causality.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isRaft, requestMethod, requestOf } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';
-import { get, put, remove, valuesOf } from '../../support/requests.ts';
+import { get, put, remove, TOMBSTONES_GONE_MS, valuesOf } from '../../support/requests.ts';
 
 const PARTITIONS = 4;
 const KEYS = Array.from({ length: 12 }, (_, i) => `key-${i}`);
@@ -103,7 +103,7 @@ describe('previous incarnations of a node', () => {
       await cluster.settle(api('n3').keys.write(remove(key, { context })));
     }
     await foldedEverywhere();
-    await cluster.pass(3000);
+    await cluster.pass(TOMBSTONES_GONE_MS);
     for (const id of cluster.ids) {
       expect(cluster.node(id).replicas.unstrippedCount).toBe(0);
       for (let at = 0; at < PARTITIONS; at++) expect(cluster.store(id).scan(partition(at), undefined, 10)).toEqual([]);

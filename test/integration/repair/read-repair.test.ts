@@ -112,7 +112,7 @@ describe('a read that finds replicas differing', () => {
   });
 
   it('brings what was deleted or overwritten as well', async () => {
-    const { context } = await write('n1', put(key, 'v', { w: 'all' }));
+    const { context } = await write('n1', put(key, 'v', { w: 'all', isNewKey: true }));
     keepWritesFrom('n2', 'n3');
     await write('n1', remove(key, { context, w: 1 }));
     mend();

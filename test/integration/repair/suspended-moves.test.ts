@@ -108,6 +108,18 @@ describe('when two joiners are lost', () => {
     expect(pulledKeys()).toEqual([0, 0]);
   });
 
+  it('the move goes on although an old owner with a full disk lacks writes that they have', async () => {
+    await grow();
+    cluster.disk('n3').freeBytes = 8e6;
+    await cluster.pass(2100);
+    for (const key of KEYS) await cluster.settle(api('n2').keys.write(put(key, 'v'.repeat(2000), { bucket: 'new' })));
+    await loseJoiners();
+    const isSuspended = () => state().ownership.some(({ suspended }) => suspended !== undefined);
+    expect(isSuspended()).toBe(true);
+    await cluster.start(JOINERS);
+    await cluster.until(() => !isSuspended(), 'all partitions to be joint again');
+  });
+
   it('a new leader does not take them for reachable', async () => {
     await grow();
     await loseJoiners();

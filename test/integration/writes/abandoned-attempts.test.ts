@@ -1,10 +1,12 @@
 /** A client gives up on the first attempt of a write, retries it at another node, and goes on. That attempt appears later. */
+
 import { describe, expect, it } from 'vitest';
 import { ByteWriter } from '../../../src/core/bytes.ts';
 import { decodeContainer } from '../../../src/core/causality/container.ts';
 import { timestampAt } from '../../../src/core/causality/timestamp.ts';
 import { decodeEntries } from '../../../src/core/crdt/entries.ts';
 import type { Step } from '../../../src/core/crdt/operation.ts';
+import { marksIn } from '../../../src/core/idempotency/mark-pages.ts';
 import { type NodeId, objectKey, partition } from '../../../src/core/ids.ts';
 import { type CrdtType, headWithReceipts } from '../../../src/core/versions/version.ts';
 import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
@@ -416,7 +418,8 @@ describe('the receipts of retries', () => {
     const { other, write, firstAttempt, call, siblingsAt } = started;
     for (let i = 0; i < 70; i++) await write(other, { ...firstAttempt(put('k', 'retried')), ageMs: 500 });
     for (let i = 0; i < 12; i++) await call(put('k', 'later'));
-    const receipts = () => siblingsAt(other).map(({ version }) => headWithReceipts(version).receipts.length);
+    const heads = () => siblingsAt(other).map(({ version }) => headWithReceipts(version));
+    const receipts = () => heads().flatMap((head) => [...head.receipts, ...marksIn(head)]).length;
     /** The first put asks for the proof, and the second one finds it. */
     const overwriteLater = async () => {
       for (const ms of [RECEIPTS_GONE_MS, 6000]) {
@@ -429,16 +432,16 @@ describe('the receipts of retries', () => {
 
   it('all stay beside the other receipts, and are dropped once no other attempt can arrive', async () => {
     const { receipts, overwriteLater } = await afterRetries();
-    expect(receipts()).toEqual([1 + 8 + 70]);
+    expect(receipts()).toBe(1 + 8 + 70);
     await overwriteLater();
-    expect(receipts()).toEqual([1 + 8]);
+    expect(receipts()).toBe(1 + 8);
   });
 
   it('are kept while an owner is unreachable', async () => {
     const { receipts, cutOff, overwriteLater } = await afterRetries();
     cutOff();
     await overwriteLater();
-    expect(receipts()).toEqual([1 + 8 + 70]);
+    expect(receipts()).toBe(1 + 8 + 70);
   });
 });
 

@@ -6,11 +6,9 @@ import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';
-import { errorOf, get, put, remove, valuesOf } from '../../support/requests.ts';
+import { errorOf, get, put, remove, TOMBSTONES_GONE_MS, valuesOf } from '../../support/requests.ts';
 
 const COPYING: readonly unknown[] = [METHOD.sync, METHOD.unchanged, METHOD.missing, METHOD.compare, METHOD.replicate];
-/** The longest timeout, and the syncs after it. */
-const TOMBSTONES_GONE_MS = TIMEOUT_MS_MAX + 20_000;
 
 async function start(previous?: string) {
   const cluster = new InProcessCluster({ nodes: 3, partitions: 1 });

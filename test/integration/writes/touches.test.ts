@@ -95,7 +95,7 @@ describe('a touch in an eventual bucket (latest-touch-wins)', () => {
     async (way) => {
       const { cluster, write, read, records } = await startWithBucket({});
       await cluster.pass(8000);
-      await write(put('k', 'v', { ttlMs: 1100, w: 'all' }));
+      await write(put('k', 'v', { ttlMs: 1100, w: 'all', isNewKey: true }));
       cluster.loses = (_, to, message) => to === 'n3' && !isHeartbeat(message);
       await write(touch('k', UNLIMITED));
       // A node of 0.6.0 does this if it has not heard that the bucket has touches.
@@ -145,7 +145,7 @@ describe('a touch in an eventual bucket (latest-touch-wins)', () => {
     await write(touch('k', END_MS, { bucket: 'other' }));
     await cluster.stop('n3');
     await cluster.pass(3000);
-    await write(put('k', 'v', { ttlMs: 1000 }));
+    await write(put('k', 'v', { ttlMs: 1000, isNewKey: true }));
     await cluster.pass(2500);
     const { partition } = api('n1').ringOf('b', 'k');
     for (const node of ['n1', 'n2']) expect(cluster.store(node).read(partition, objectKey('b', 'k'))).toBeUndefined();

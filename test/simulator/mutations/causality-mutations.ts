@@ -83,7 +83,7 @@ export const CAUSALITY_MUTATIONS: readonly Mutation[] = [
     name: 'a write removes siblings that its context does not cover',
     rule: 'replace-only-seen',
     file: 'core/causality/container.js',
-    find: 'siblingsIn(stored.siblings, covered)',
+    find: 'coveredIn(stored.siblings, covered)',
     replace: 'stored.siblings',
     checkers: ['contexts', 'clocks', 'acknowledged writes', 'strict quorum', 'convergence'],
     seedsMax: 5,

@@ -121,4 +121,12 @@ export const OWNERSHIP_MUTATIONS: readonly Mutation[] = [
     seedsMax: 1,
     scenario: STAND_INS,
   },
+  {
+    name: 'a standby waits until each old owner has all its writes',
+    rule: 'joint-steps-back',
+    file: 'replication/repair/rebalancing/ownership-steps.js',
+    find: "partition, 'any')",
+    replace: "partition, 'each')",
+    test: 'test/integration/repair/suspended-moves.test.ts',
+  },
 ];

@@ -1,7 +1,10 @@
 import type { Mutation } from './mutation.ts';
 
 const RANKED = { rule: 'deletes-are-ranked', test: 'test/integration/writes/ranked-deletes.test.ts' } as const;
-const RECOGNISED = { rule: 'retries-are-recognised', test: 'test/integration/writes/forgotten-retries.test.ts' } as const;
+const RECOGNISED = {
+  rule: 'retries-are-recognised',
+  test: 'test/integration/writes/forgotten-retries.test.ts',
+} as const;
 const PAGES = { rule: 'retries-stay-remembered', test: 'test/integration/writes/marked-receipts.test.ts' } as const;
 
 /** The read before a write, and the order that decides between racing writes and their copies. */
@@ -112,7 +115,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
     name: 'a retry beats the put that has replaced its first attempt',
     rule: 'ranked-races',
     file: 'core/races/rank.js',
-    find: ' && !remembers(one, higher)',
+    find: ' && !remembers(one, higher, all)',
     replace: '',
     checkers: ['lost'],
     seedsMax: 1,
@@ -122,8 +125,8 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
     name: 'a copy of a write survives a version that has its receipt',
     rule: 'ranked-races',
     file: 'core/races/rank.js',
-    find: 'if (remembers(higher, one))',
-    replace: 'if (false)',
+    find: 'remembers(other, one, ascending) ||',
+    replace: '',
     checkers: ['back', 'twice'],
     seedsMax: 100,
     among: 'dense plans',
@@ -132,9 +135,10 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
     name: 'a version with the receipt of a write beats it at any rank',
     rule: 'ranked-races',
     file: 'core/races/rank.js',
-    find: 'return ascending.slice(ascending.indexOf(one) + 1).findLast((higher) => losesTo(one, higher));',
-    replace: `const isOther = (other) => other.receipts[0]?.idempotencyKey !== one.receipts[0]?.idempotencyKey;
-    return ascending.findLast((other, i) => i > ascending.indexOf(one) ? losesTo(one, other) : isOther(other) && remembers(other, one));`,
+    find: 'if (at > place &&',
+    replace: `const isOther = other.receipts[0]?.idempotencyKey !== one.receipts[0]?.idempotencyKey;
+        if (at <= place && isOther && remembers(other, one, ascending)) return true;
+        if (at > place &&`,
     checkers: ['empty', 'lost', 'contents'],
     seedsMax: 1,
     scenario: 'the retry of each of two puts replaces the first attempt of the other, in another zone',

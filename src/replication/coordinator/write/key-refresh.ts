@@ -111,12 +111,15 @@ function mayBeBehind(deps: RefreshDeps, { view, write }: StoreMessage): boolean 
  * and has since heard from it without a gap. Heartbeats and writes share a connection, and an operation does not
  * overtake a write to its key that waits for the disk (rule prefetch-keeps-order).
  */
-function keepsUpWith({ clock, detector, replicas }: RefreshDeps, { partition }: WriteToStore, owner: NodeId): boolean {
+function keepsUpWith(deps: RefreshDeps, { partition }: WriteToStore, owner: NodeId): boolean {
+  const { clock, detector, replicas, currentView } = deps;
   const nowMs = clock.monotonicMs();
   const heardSinceMs = detector.heardSinceMs(owner, nowMs, nowMs - SUSPECT_AFTER_MS);
   const { sync, causalClock } = replicas.of(partition);
   const { latestSync } = sync.peer(owner);
-  const hasSynced = latestSync !== undefined && isSubset(latestSync.causalClock, causalClock);
+  // In an earlier stage, this node may have been a standby, which gets heartbeats but no writes.
+  if (latestSync === undefined || latestSync.since !== currentView()?.since(partition)) return false;
+  const hasSynced = isSubset(latestSync.causalClock, causalClock);
   return heardSinceMs !== undefined && hasSynced && latestSync.startedMs >= heardSinceMs;
 }
 

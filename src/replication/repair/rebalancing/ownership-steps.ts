@@ -1,4 +1,4 @@
-import { isSubset } from '../../../core/causality/dot-set.ts';
+import { isSubset, union } from '../../../core/causality/dot-set.ts';
 import type { Member, PartitionOwners } from '../../../core/cluster/cluster-state.ts';
 import { isNeeded, isOwnershipStable, standbysOf } from '../../../core/cluster/ownership-change.ts';
 import type { Epoch, Partition } from '../../../core/ids.ts';
@@ -99,9 +99,10 @@ export class OwnershipSteps {
     endMs: number,
   ): Promise<boolean> {
     const { change, suspended, former = [] } = owners;
-    if (former.includes(number)) return this.hasHandedOver(view, partition) && this.hasDropped(partition, endMs);
+    if (former.includes(number))
+      return this.hasHandedOver(view, partition, 'each') && this.hasDropped(partition, endMs);
     if (standbysOf(owners).includes(number))
-      return !suspended?.done.includes(number) && this.hasHandedOver(view, partition);
+      return !suspended?.done.includes(number) && this.hasHandedOver(view, partition, 'any');
     if (change === undefined || change.done.includes(number)) return false;
     if (change.stage === 'switched') return this.deps.replicas.ownership.rejectsEarlierStages(partition, view.epoch);
     return change.others.includes(number) && this.waitsFor(view, partition).length === 0;
@@ -132,17 +133,22 @@ export class OwnershipSteps {
     this.deps.drain(false);
   }
 
-  /** Whether this node takes no more writes of the partition, and every owner has those that it took. */
-  private hasHandedOver(view: MembershipView, partition: Partition): boolean {
+  /**
+   * Whether this node takes no more writes of the partition, and each of those that it took is at `each` owner, or at
+   * `any`. A standby keeps its replica, and must not wait for an owner whose full disk the move is meant to relieve.
+   */
+  private hasHandedOver(view: MembershipView, partition: Partition, owners: 'each' | 'any'): boolean {
     const { replicas, store } = this.deps;
     if (!replicas.ownership.rejectsEarlierStages(partition, view.epoch)) return false;
     const causalClock = store.causalClock(partition);
     if (causalClock.length === 0) return true;
     const since = view.since(partition);
-    return view.allOwnersOf(partition).every(({ id, state }) => {
-      const { latestSync } = replicas.of(partition).sync.peer(id);
-      return state === 'down' || (latestSync?.since === since && isSubset(causalClock, latestSync.causalClock));
-    });
+    const live = view.allOwnersOf(partition).filter(({ state }) => state !== 'down');
+    const syncs = live.map(({ id }) => replicas.of(partition).sync.peer(id).latestSync);
+    const clocks = syncs.flatMap((sync) => (sync?.since === since ? [sync.causalClock] : []));
+    if (clocks.length < live.length) return false;
+    const needed = owners === 'any' && clocks.length > 0 ? [clocks.reduce(union)] : clocks;
+    return needed.every((theirs) => isSubset(causalClock, theirs));
   }
 
   private async hasDropped(partition: Partition, endMs: number): Promise<boolean> {

@@ -16,8 +16,8 @@ export interface KeyFactsDeps {
   readonly writingActor: (partition: Partition) => Actor | undefined;
   /** The wall clock that most nodes agree on. */
   readonly nowMs: () => number;
-  /** Whether this node's data folder has this format or a later one. */
-  readonly hasFormat: (format: number) => boolean;
+  /** See {@link OwnerFacts.keepsWinners}. */
+  readonly keepsWinners: (key: ObjectKey) => boolean;
 }
 
 interface Replica extends Pick<OwnerFacts, 'causalClock' | 'lastOwnCounter'> {
@@ -48,8 +48,8 @@ export class KeyFacts implements OwnerFacts {
     return this.deps.nowMs();
   }
 
-  hasFormat(format: number): boolean {
-    return this.deps.hasFormat(format);
+  keepsWinners(): boolean {
+    return this.deps.keepsWinners(this.key);
   }
 
   safeActor(): Actor | undefined {
