@@ -20,7 +20,7 @@
  *    (rule replace-only-seen); a blind write, one without a context, removes all. The new context has the dots of the
  *    old one, those of the client's, the new dot, and no others.
  *
- * A page of marks is the exception to laws 2 and 4: no context covers it, so a container may omit it. A replica takes it
+ * A page of marks is the exception to laws 2 and 4: no context covers it, and a replica takes it
  * unless its clock has the dot.
  *
  * Sources: Goncalves et al., "DottedDB: Anti-Entropy without Merkle Trees, Deletes without Tombstones" (SRDS 2017), 4;

@@ -4,7 +4,7 @@ import { type Container, EMPTY_CONTAINER, hasSibling, merge, sameSiblings } from
 import type { Dot } from './dot.ts';
 import { type DotSet, dotSetOf, dotsIn, EMPTY_DOTS, hasDot, isSubset, union } from './dot-set.ts';
 import { addVersions, omittedDot } from './partial-container.ts';
-import { dotsOfSiblings, NO_SIBLINGS, type Siblings } from './sibling-list.ts';
+import { dotsOfSiblings, NO_SIBLINGS, type Sibling, type Siblings } from './sibling-list.ts';
 
 /** Writes that a reply's context covers but its siblings do not show, and that other replicas may lack. */
 export interface HiddenWrites {
@@ -12,6 +12,8 @@ export interface HiddenWrites {
   readonly deletions: DotSet;
   /** All writes in a fallback's hints. */
   readonly hinted: DotSet;
+  /** Stands for the rank of a sibling whose version the reply omits. */
+  readonly winner?: Sibling | undefined;
 }
 
 export const NO_HIDDEN_WRITES: HiddenWrites = { deletions: EMPTY_DOTS, hinted: EMPTY_DOTS };
@@ -50,7 +52,8 @@ export class MergedReplies<N> {
   private dots: readonly Dot[] = NO_DOTS;
   private hinted = EMPTY_DOTS;
   private merged = EMPTY_CONTAINER;
-  private differing = NO_SIBLINGS;
+  /** Siblings that another reply may have replaced. */
+  private candidates = NO_SIBLINGS;
 
   get container(): Container {
     return this.merged;
@@ -63,7 +66,7 @@ export class MergedReplies<N> {
 
   /** The siblings that a reply has shown, and that {@link container} lacks, since another reply has replaced them. */
   get replaced(): Siblings {
-    return filtered(this.differing, ({ dot }) => !hasSibling(this.merged, dot));
+    return filtered(this.candidates, ({ dot }) => !hasSibling(this.merged, dot));
   }
 
   /** In the order of the replies. */
@@ -72,9 +75,10 @@ export class MergedReplies<N> {
   }
 
   /** Each replica replies once, possibly with dots only. Equal replies, the usual case, allocate nothing new. */
-  add(by: N, container: Container, { deletions, hinted } = NO_HIDDEN_WRITES): void {
+  add(by: N, container: Container, { deletions, hinted, winner } = NO_HIDDEN_WRITES): void {
     this.merged = this.replies.length === 0 ? container : this.mergedWith(container);
     this.replies = [...this.replies, { by, container }];
+    if (winner !== undefined) this.candidates = [...this.candidates, winner];
     if (deletions.length > 0) this.noteDots([...dotsIn(deletions)]);
     if (hinted.length > 0) this.hinted = union(this.hinted, hinted);
   }
@@ -119,7 +123,7 @@ export class MergedReplies<N> {
     if (!sameSiblings(merged, reply)) {
       this.noteDots(dotsOfSiblings(merged.siblings));
       this.noteDots(dotsOfSiblings(reply.siblings));
-      this.differing = [...this.differing, ...merged.siblings, ...reply.siblings];
+      this.candidates = [...this.candidates, ...merged.siblings, ...reply.siblings];
       return addVersions(merge(merged, reply), reply);
     }
     // The siblings are equal, so only the context can grow.

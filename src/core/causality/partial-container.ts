@@ -8,6 +8,7 @@
  * |--------------------------------------|----------------------------------------|
  * | a chunk of a full comparison         | versions that the receiver has seen    |
  * | a dots-only reply to a read          | all versions, if it may omit each      |
+ * | a put or delete for another owner    | the pages of marks of earlier writes   |
  *
  * Law, with `t` a container, `p` made of it by omitting versions, and `m` the receiver's, filled with its clock:
  * `m ⊔ restoreVersions(p) = m ⊔ t`, or {@link MissingVersions} names the versions that must be sent. It holds whichever
@@ -27,6 +28,7 @@ import { type DotSet, dotSetOf, subtract } from './dot-set.ts';
 import type { Sibling } from './sibling-list.ts';
 import { dotsOfSiblings } from './sibling-list.ts';
 import { mayBeLaterCopy } from './touch.ts';
+import { isMarkPage } from './version-flags.ts';
 
 /** Placeholder for an omitted version. No encoded version is empty. */
 export const NO_VERSION = new Uint8Array(0);
@@ -38,6 +40,15 @@ export const NO_VERSION = new Uint8Array(0);
 export const mayOmit = ({ version }: Sibling): boolean => !mayBeLaterCopy(version);
 
 const hasVersion = ({ version }: Sibling): boolean => version.length > 0;
+
+/** Omits the pages of marks, except one that the write with this dot has sealed. */
+export function omitEarlierPages(container: Container, write: Dot): Container {
+  const isEarlierPage = (one: Sibling): boolean =>
+    isMarkPage(one) && (one.dot.actor !== write.actor || one.dot.counter < write.counter);
+  if (!container.siblings.some(isEarlierPage)) return container;
+  const siblings = container.siblings.map((one) => (isEarlierPage(one) ? { dot: one.dot, version: NO_VERSION } : one));
+  return { siblings, context: container.context };
+}
 
 /** The dot of a sibling whose version was omitted; undefined if the container is whole. */
 export function omittedDot({ siblings }: Container): Dot | undefined {

@@ -77,8 +77,9 @@ function coverableAfter(seen: DotSet, { siblings, context }: Container): DotSet 
   for (let sibling = siblings[0]; sibling !== undefined; ) {
     const { actor, counter } = sibling.dot;
     const seenUpTo = contiguousUpTo(seen, sibling.dot);
-    if (seenUpTo === 0 && !outlivesValue(sibling) && !isMarkPage(sibling)) return [];
-    if (seenUpTo === 0) spared.push(sibling.dot);
+    const isUnseen = seenUpTo === 0 && !isMarkPage(sibling);
+    if (isUnseen && !outlivesValue(sibling)) return [];
+    if (isUnseen) spared.push(sibling.dot);
     sibling = siblings[lowerBound(siblings, { actor, counter: Math.max(counter, seenUpTo) + 1 })];
   }
   return spared.length === 0 ? context : without(context, dotSetOf(spared));

@@ -2,7 +2,7 @@
  * A key keeps up to a thousand marked receipts (rule retries-stay-remembered), which no write should copy or send. So a
  * write that would inherit many *seals* them in a page: a tombstone of its own, which never changes.
  *
- * - No context covers a page, and merges unite the pages of both sides. So a write need not mention them. Each owner
+ * - No context covers a page, and merges unite the pages of both sides. A write sends only their dots. Each owner
  *   drops a page by itself, once its marks are spent.
  * - A page has only receipts of writes that later ones have replaced. So it hides every copy of these, and never has to
  *   choose between two: a write's own receipt stays in its version.

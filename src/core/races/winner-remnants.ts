@@ -1,11 +1,11 @@
-/** Keeps the place of a winner that was replaced by a write whose coordinator lacked it ({@link ./winners.ts}). */
+/** Keeps the place of a winner that was replaced by a write which lacks it: its coordinator had missed it, or its quorum is small ({@link ./winners.ts}). */
 
 import { NO_SIBLINGS, type Sibling, type Siblings } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
 import { receiptTombstone } from '../idempotency/receipt-tombstone.ts';
 import { NO_RECEIPTS } from '../versions/receipt.ts';
 import { valuesIn } from '../versions/sibling-stats.ts';
-import { headOf, isExpired, ownReceipt, withHead } from '../versions/version.ts';
+import { headOf, isExpired, ownReceipt, type Winner, withHead } from '../versions/version.ts';
 import { losersAmong, rankedValuesIn } from './rank.ts';
 import { highestWinnerIn, winnerEndMs, winnerIn } from './winners.ts';
 
@@ -21,13 +21,25 @@ export function withoutLosersTo(gone: Siblings, kept: Siblings): Siblings {
  * have gone because another owner had proof. It is kept only for a loser that is here, or owners would renew it for ever.
  */
 export function tombstonesOfWinners(gone: Siblings, kept: Siblings, nowMs: number): readonly Uint8Array[] {
-  const highest = highestWinnerIn(gone);
-  const holder = highest && gone.find((one) => winnerIn(one)?.rank === highest.rank);
+  const { winner: highest, holder } = highestWithHolder(gone) ?? {};
   if (highest === undefined || holder === undefined) return NO_VERSIONS;
   const tombstones = tombstoneOfWinner(holder, kept, nowMs);
   if (tombstones.length === 0 || !isExpired(headOf(holder.version), nowMs) || winnerEndMs(highest.rank) > nowMs)
     return tombstones;
   return withoutLosersTo([holder], kept) === kept ? NO_VERSIONS : tombstones;
+}
+
+/** Stands for the highest winner among the siblings, in a message that omits their versions. */
+export function winnerWithoutValue(siblings: Siblings): Sibling | undefined {
+  const { holder } = highestWithHolder(siblings) ?? {};
+  const [version] = holder === undefined ? NO_VERSIONS : tombstoneOfWinner(holder, NO_SIBLINGS, 0);
+  return holder && version && { dot: holder.dot, version };
+}
+
+function highestWithHolder(siblings: Siblings): { readonly winner: Winner; readonly holder: Sibling } | undefined {
+  const winner = highestWinnerIn(siblings);
+  const holder = winner && siblings.find((one) => winnerIn(one)?.rank === winner.rank);
+  return winner && holder && { winner, holder };
 }
 
 /** Empty if the sibling has no winner, or `kept` has one that is as high. */

@@ -6,8 +6,8 @@
  * | the winner goes by             | its place is kept by                                                  |
  * |--------------------------------|-----------------------------------------------------------------------|
  * | a checked put or delete        | that write, which ranks higher. A delete leaves a tombstone for this |
- * | any other put or delete        | that write's version or tombstone, as its `replacedWinner`            |
- * | a write whose owner lacked it  | a tombstone, which each owner that had it writes as it merges that    |
+ * | another write for a majority   | that write's version or tombstone, as its `replacedWinner`            |
+ * | a write that has not kept it   | a tombstone, which each other owner that had it writes with its merge |
  * | expiry                         | the tombstone of the value                                            |
  *
  * A tombstone goes once no put that ranks below it can be stored any more, and all that were stored are here.

@@ -1,11 +1,10 @@
-import { type Container, fill, hasSeen, hasSibling } from '../../core/causality/container.ts';
+import { type Container, fill, hasSeen } from '../../core/causality/container.ts';
 import type { Actor, Dot } from '../../core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS } from '../../core/causality/dot-set.ts';
 import type { HintedWrites } from '../../core/causality/hinted-writes.ts';
 import { checkReplaced, restoreVersions } from '../../core/causality/partial-container.ts';
 import type { Sibling, Siblings } from '../../core/causality/sibling-list.ts';
 import type { Timestamp } from '../../core/causality/timestamp.ts';
-import { isMarkPage } from '../../core/causality/version-flags.ts';
 import { contextOfWrite, type WriteContext } from '../../core/contexts/write-context.ts';
 import { contextWithout } from '../../core/crdt/entries.ts';
 import { NO_STATES, type SumState } from '../../core/crdt/sum-states.ts';
@@ -57,7 +56,7 @@ export interface LocalWrite extends WriteContext {
   readonly dot: Dot;
   /** The states of CRDT counter sums that the client knows now. */
   readonly sums: readonly SumState[];
-  /** The container that this node holds now. It may lack the pages of marks that earlier writes have sealed. */
+  /** The container that this node holds now. */
   readonly filled: Container;
   /** The change alone, for owners that have all earlier writes to the key. Undefined if they need `filled`. */
   readonly delta: Container | undefined;
@@ -191,7 +190,7 @@ export class Replicas {
     if (write.idempotencyKey !== undefined) this.receipts.note(key, made.stored.siblings, before.siblings);
     const sequence = versions.reserveTimestamps(committed.sequence);
     if (write.change.kind === 'operate') replica.ownDots.noteOperationAsOwner(dot);
-    const filled = fill(withoutEarlierPages(stored, before), replica.causalClock);
+    const filled = fill(stored, replica.causalClock);
     const { covered, visibleDots: dots, sums, timestamp } = made;
     // If this owner has also deleted the losers of a race, the others need the whole container: a delta lacks that.
     const delta = ownDeletes.length === 0 ? made.delta : undefined;
@@ -326,12 +325,6 @@ export class Replicas {
     this.byPartition.set(partition, replica);
     return replica;
   }
-}
-
-function withoutEarlierPages(stored: Container, before: Container): Container {
-  // A large set would take long to search.
-  if (!valuesIn(before.siblings).some(isMarkPage)) return stored;
-  return { ...stored, siblings: stored.siblings.filter((one) => !isMarkPage(one) || !hasSibling(before, one.dot)) };
 }
 
 /** A retry covers only what its client has seen. `dots` are those of the first attempt. */

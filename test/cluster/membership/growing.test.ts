@@ -47,7 +47,7 @@ it('3 nodes become 5, 7 and 4, a lost one is replaced, N is 5 for a while, and n
   expect(load.ids).toEqual(['n1', 'n4', 'n7', 'n8']);
   const { violations, copies } = await load.judge();
   expect(violations).toEqual([]);
-  // The delete of a forwarded put leaves a tombstone for some seconds.
-  await expect.poll(() => load.objects(), { interval: 500 }).toBe(copies);
+  // A delete leaves a tombstone for a minute, and its next owners need a minute more.
+  await expect.poll(() => load.objects(), { interval: 500, timeout: 180_000 }).toBe(copies);
   for (const id of cluster.ids) expect(cluster.process(id).stderr, id).not.toContain('"level":"error"');
 });

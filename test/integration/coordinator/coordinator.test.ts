@@ -4,7 +4,7 @@ import { objectKey, partition } from '../../../src/core/ids.ts';
 import { tokenMacs } from '../../../src/platform/system/token-mac.ts';
 import type { GetRequest, GetResult, WriteRequest, WriteResult } from '../../../src/replication/coordinator/api.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
-import { errorOf, get, put, remove, valuesOf } from '../../support/requests.ts';
+import { errorOf, get, put, remove, TOMBSTONES_GONE_MS, valuesOf } from '../../support/requests.ts';
 
 /** Requests in a five-node cluster with n = 3: most nodes own most keys, and no node owns all of them. */
 describe('a coordinator', () => {
@@ -53,8 +53,7 @@ describe('a coordinator', () => {
     expect((await read('n4', get('gone', { r: 'all' }))).siblings).toEqual([]);
     const place = partition(cluster.node('n1').api.ringOf('b', 'gone').partition);
     const left = () => cluster.ids.filter((id) => cluster.store(id).read(place, objectKey('b', 'gone')) !== undefined);
-    // The put was forwarded, so its receipt stays until no copy of it can arrive.
-    await cluster.until(() => left().length === 0, 'the tombstone to go', 30_000);
+    await cluster.until(() => left().length === 0, 'the tombstone to go', TOMBSTONES_GONE_MS);
     expect(left()).toEqual([]);
   });
 

@@ -6,7 +6,7 @@ import { objectStateKey } from '../../../src/storage/state/state-format.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';
-import { errorOf, get, put, remove } from '../../support/requests.ts';
+import { errorOf, get, put, remove, TOMBSTONES_GONE_MS } from '../../support/requests.ts';
 
 const KEYS = Array.from({ length: 40 }, (_, i) => `key-${i}`);
 
@@ -162,7 +162,7 @@ describe('an owner with a damaged object', () => {
     await missAll(victim, (key) => remove(key, { w: 2 }));
     await cluster.start(['n3']);
     const left = () => cluster.store('n3').scan(partitionOf(victim), undefined, 100);
-    await cluster.until(() => left().length === 0, 'nothing to be left', 20_000);
+    await cluster.until(() => left().length === 0, 'nothing to be left', 2 * TOMBSTONES_GONE_MS);
     expect(cluster.node('n3').recovery.restored).toBe(1);
   });
 

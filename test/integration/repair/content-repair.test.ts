@@ -8,7 +8,7 @@ import { CONTENT_MISMATCH } from '../../../src/replication/repair/anti-entropy/c
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';
-import { get, put, remove, valuesOf } from '../../support/requests.ts';
+import { get, put, remove, TOMBSTONES_GONE_MS, valuesOf } from '../../support/requests.ts';
 
 /** An exchange with each peer comes after 3 s at the latest. */
 const ROUND_MS = 3000;
@@ -86,9 +86,10 @@ describe('an object that one owner has lost', () => {
     };
     await cluster.until(() => counts('n2').repairs > 0, 'the repair');
     await cluster.settle(Promise.resolve(deleted));
-    expect(stored('n2', 'k5')).toBeUndefined();
+    expect(valuesOf(await cluster.settle(api.keys.get(get('k5', { r: 1 }))))).toEqual([]);
     cluster.loses = () => false;
     await cluster.until(allAgree, 'contents to agree', 20_000);
+    await cluster.pass(TOMBSTONES_GONE_MS);
     for (const id of cluster.ids) expect(stored(id, 'k5')).toBeUndefined();
   });
 });

@@ -110,6 +110,19 @@ describe('a retry whose first attempt was lost', () => {
     expect(valuesOf(await read())).toEqual(['first']);
   });
 
+  it('may be sent again if an owner that is down can still rule its first attempt out', async () => {
+    const { cluster, one, three, write, attempt, overwrite, read, restart } = await start();
+    const { retry } = attempt(put('k', 'first'));
+    await overwrite();
+    await restart(one);
+    for (const id of cluster.ids) if (id !== three) cluster.cut(three, id);
+    expect((await errorOf(write(one, retry()))).details).toMatchObject({ outcome: 'unknown', retryable: true });
+    for (const id of cluster.ids) if (id !== three) cluster.mend(three, id);
+    await cluster.pass(2000);
+    await write(one, retry());
+    expect(valuesOf(await read())).toEqual(['first']);
+  });
+
   it('is never refused if it has no age', async () => {
     const { one, two, three, write, overwrite, read, restart } = await start();
     await overwrite();

@@ -1,7 +1,8 @@
 /** Many earlier copies of puts appear late, after their retries (rule retries-stay-remembered). */
-import { marksIn, PAGE_MARKS } from '../../../src/core/idempotency/mark-pages.ts';
+
 import { describe, expect, it } from 'vitest';
 import { decodeContainer } from '../../../src/core/causality/container.ts';
+import { marksIn, PAGE_MARKS } from '../../../src/core/idempotency/mark-pages.ts';
 import { objectKey, partition } from '../../../src/core/ids.ts';
 import { headWithReceipts } from '../../../src/core/versions/version.ts';
 import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
@@ -204,13 +205,19 @@ describe('pages of marks', () => {
     expect(cluster.ids.flatMap((id) => cluster.store(id).scan(partition(0), undefined, 1))).toEqual([]);
   });
 
-  it('reach an owner that has missed them, although it has the later puts', async () => {
-    const { cluster, stalled, other, write, keyed, withholdWrites, heal, receiptsAt } = await start();
+  it('reach an owner that has missed them with the next put', async () => {
+    const { cluster, stalled, other, write, keyed, withholdWrites, receiptsAt } = await start();
     withholdWrites();
     for (const i of times(2 * PAGE_MARKS)) await write(other, keyed(`c${i}`, 500));
-    cluster.loses = (_from, _to, message) => requestMethod(message) !== METHOD.replicate && COPYING.includes(requestMethod(message));
+    cluster.loses = (_from, _to, message) =>
+      requestMethod(message) !== METHOD.replicate && [...COPYING, METHOD.hint].includes(requestMethod(message));
     await write(other, put('k', 'later', { w: 'all' }));
-    await heal();
-    expect(new Set(receiptsAt(stalled).flat().map(({ idempotencyKey }) => idempotencyKey)).size).toBe(2 * PAGE_MARKS);
+    expect(
+      new Set(
+        receiptsAt(stalled)
+          .flat()
+          .map(({ idempotencyKey }) => idempotencyKey),
+      ).size,
+    ).toBe(2 * PAGE_MARKS);
   });
 });

@@ -93,10 +93,10 @@ describe('a put that arrives after its winner has gone (deletes-are-ranked)', ()
     expect(await started.settled()).toEqual([left, left, left]);
   });
 
-  it('stays hidden if the owner that deletes the winner has never had it', async () => {
+  it.each([10, 2000])('stays hidden if the owner that deletes a winner of %i bytes has never had it', async (bytes) => {
     const { cluster, write, readAt, withhold, storeLate, settled } = await start();
     await storeLate();
-    const { context } = await write('n2', put('k', 'winner'));
+    const { context } = await write('n2', put('k', 'w'.repeat(bytes)));
     await write('n1', remove('k', { context, w: 1 }));
     const sync = (method: unknown) => method !== METHOD.replicate && COPYING.includes(method);
     cluster.loses = (_from, _to, message) => sync(requestMethod(message));
@@ -124,6 +124,22 @@ it('a put that follows a delete with w=1 stays, although it has missed that dele
   await write('n2', put('k', 'next'));
   for (const id of ['n2', 'n3']) cluster.mend('n1', id);
   expect(await settled()).toEqual([['next'], ['next'], ['next']]);
+});
+
+it('so does one that follows a put and its delete, both with w=1', async () => {
+  const { cluster, write, settled } = await start();
+  cluster.wallAheadMs.set('n1', 400);
+  let hasRead = false;
+  cluster.loses = (from, _to, message) => {
+    if (from !== 'n1') return false;
+    hasRead ||= requestMethod(message) === METHOD.replicate;
+    return hasRead || requestMethod(message) !== METHOD.summary;
+  };
+  const { context } = await write('n1', put('k', 'first', { w: 1 }));
+  await write('n1', remove('k', { context, w: 1 }));
+  const [tombstones] = cluster.store('n1').scan(partition(0), undefined, 1);
+  await write('n2', put('k', 'next'));
+  expect([tombstones, await settled()]).toEqual([undefined, [['next'], ['next'], ['next']]]);
 });
 
 it('a delete hides no concurrent put that has a context', async () => {

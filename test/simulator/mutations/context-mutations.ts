@@ -45,8 +45,8 @@ export const CONTEXT_MUTATIONS: readonly Mutation[] = [
   {
     ...OF_WRITES,
     name: "a write's context covers the values and members that others have added",
-    find: '!isMarkPage(sibling))',
-    replace: '!isMarkPage(sibling)) return context; if (false)',
+    find: '!outlivesValue(sibling))',
+    replace: '!outlivesValue(sibling)) return context; if (false)',
     scenario: 'a client removes, with the context of its write, a member that it has not seen',
     checkers: ['data types'],
     seedsMax: 1,

@@ -224,8 +224,8 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a delete with w=1 has a rank',
-    file: 'replication/coordinator/write/eventual-writes.js',
-    find: '!isBelowMajority(w, state.n) &&',
+    file: 'replication/coordinator/write/write-policy.js',
+    find: 'isBelowMajority(w, n) ||',
     replace: '',
     ...RANKED,
   },

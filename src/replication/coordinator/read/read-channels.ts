@@ -4,6 +4,7 @@ import { type ByteReader, type ByteWriter, DecodeError } from '../../../core/byt
 import { type Container, decodeContainer, EMPTY_CONTAINER, fill } from '../../../core/causality/container.ts';
 import { type DotSet, EMPTY_DOTS } from '../../../core/causality/dot-set.ts';
 import { NO_HIDDEN_WRITES } from '../../../core/causality/merged-replies.ts';
+import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { HedgeDelay, WRITES } from '../../../core/hedging/hedge-delay.ts';
 import type { NodeId } from '../../../core/ids.ts';
 import { messageOf, StoreError } from '../../../platform/contracts/errors.ts';
@@ -68,8 +69,8 @@ class QueryChannel implements Channel<ReplicaQuery, ReadReply> {
 
   decode(body: ByteReader, { contact }: ReplicaQuery): ReadReply {
     if (isOwner(contact)) {
-      const { stored, causalClock, deletions } = readReadReply(body);
-      return foundInReplica(fill(stored ?? EMPTY_CONTAINER, causalClock), deletions);
+      const { stored, causalClock, deletions, winner } = readReadReply(body);
+      return foundInReplica(fill(stored ?? EMPTY_CONTAINER, causalClock), deletions, winner);
     }
     const hint = readHintReply(body);
     return hint === undefined ? NO_HINT : foundInHints(hint.container, hint.dots);
@@ -120,8 +121,9 @@ class QueryChannel implements Channel<ReplicaQuery, ReadReply> {
   }
 }
 
-function foundInReplica(container: Container, deletions: DotSet): Found {
-  const hidden = deletions.length === 0 ? NO_HIDDEN_WRITES : { deletions, hinted: EMPTY_DOTS };
+function foundInReplica(container: Container, deletions: DotSet, winner?: Sibling): Found {
+  const isUsual = deletions.length === 0 && winner === undefined;
+  const hidden = isUsual ? NO_HIDDEN_WRITES : { deletions, hinted: EMPTY_DOTS, winner };
   return { kind: 'found', container, hidden };
 }
 

@@ -1,6 +1,5 @@
 /** A client's write to an eventual bucket (siblings or LWW): checks the request, runs its machine, makes the result. */
 
-import { isBelowMajority } from '../../../core/quorum/quorum-spec.ts';
 import { EMPTY_DOTS } from '../../../core/causality/dot-set.ts';
 import { NO_TIMESTAMP } from '../../../core/causality/timestamp.ts';
 import { isSloppyBucket, lwwUntil } from '../../../core/cluster/bucket-properties.ts';
@@ -8,6 +7,7 @@ import { NO_FACTS } from '../../../core/contexts/context-facts.ts';
 import { type OpenedContext, openContext, sealContext } from '../../../core/contexts/context-token.ts';
 import { onlyRemoves } from '../../../core/crdt/operation.ts';
 import { type NodeId, type ObjectKey, objectKey } from '../../../core/ids.ts';
+import type { QuorumLevel } from '../../../core/quorum/quorum-spec.ts';
 import { FIRST_WITH_RANKED_DELETES } from '../../../core/races/winners.ts';
 import { LWW_FOREVER } from '../../../core/versions/kind.ts';
 import type { EncodedReceipt } from '../../../core/versions/receipt.ts';
@@ -33,7 +33,7 @@ import type { StoreDeps } from './store-here.ts';
 import type { TouchedBuckets } from './touched-buckets.ts';
 import { WriteMachine } from './write-machine.ts';
 import type { AppliedWrite, WriteChannels, WriteMessage, WriteReply, WriteTask } from './write-messages.ts';
-import { policyOf } from './write-policy.ts';
+import { mayEndAtMinority, policyOf } from './write-policy.ts';
 
 export interface EventualDeps extends ReadDeps, StoreDeps {
   readonly versions: Pick<NewVersions, 'receiptFor'>;
@@ -189,6 +189,7 @@ export function checkedTask(
     timestamp: undefined,
     isTimestampFinal: false,
     isUnchecked: false,
+    isWeak: false,
     attempt: attemptOf(request),
     rank: opened && rankOf(request, opened.timestamp, isLww),
     majorityZone: undefined,
@@ -212,7 +213,7 @@ export function checkedTask(
     isBatched,
     batchSize,
     isLww,
-    isRankedDelete: change.kind === 'delete' && !isLww && mayRankDelete(deps, view, write),
+    isRankedDelete: change.kind === 'delete' && !isLww && mayRankDelete(deps, view, write, r),
     r,
     isForwarded: false,
     arrivedAt,
@@ -229,13 +230,15 @@ function ttlMsOfWrite(view: MembershipView, request: WriteRequest): number | und
   return ttlMs !== undefined || onlyRemoves(change.operation) ? ttlMs : ttlMsOf(view, request);
 }
 
-/**
- * A delete that a minority may acknowledge gets no rank. A later put could miss it, take an earlier timestamp from a
- * slower clock, and be hidden.
- */
-function mayRankDelete(deps: EventualDeps, { state }: MembershipView, { w, sloppy }: WriteToStore): boolean {
-  const mayCountFallbacks = sloppy && state.members.length > state.n;
-  return !isBelowMajority(w, state.n) && !mayCountFallbacks && deps.hasFormat(FIRST_WITH_RANKED_DELETES);
+/** The majority that a delete reads must be the one that it waits for: of all owners, or of those in its zone. */
+function mayRankDelete(
+  deps: EventualDeps,
+  view: MembershipView,
+  write: WriteToStore,
+  r: QuorumLevel | undefined,
+): boolean {
+  const isSameMajority = r === undefined || (r === 'local_quorum') === (write.w === 'local_quorum');
+  return isSameMajority && !mayEndAtMinority(view.state, write) && deps.hasFormat(FIRST_WITH_RANKED_DELETES);
 }
 
 /** The first folder format whose nodes say whether they may have forgotten the first attempt of a retry. */

@@ -1,6 +1,7 @@
 import type { Container } from '../../../core/causality/container.ts';
 import { dotsIn, subtract } from '../../../core/causality/dot-set.ts';
 import type { HintedWrites } from '../../../core/causality/hinted-writes.ts';
+import { omitEarlierPages } from '../../../core/causality/partial-container.ts';
 import type { Member } from '../../../core/cluster/cluster-state.ts';
 import type { NodeId } from '../../../core/ids.ts';
 import { invariant } from '../../../core/invariant.ts';
@@ -86,13 +87,17 @@ export class ReplicationMachine implements Machine<WriteMessage, WriteReply, App
 
   private start(): WriteEffects {
     const { local, written } = this;
-    const message = { kind: 'replicate', request: this.request(written.delta) } as const;
+    const request = this.request(written.delta);
+    // An owner that lacks an omitted page asks for the whole key. A fallback could not tell.
+    const container = omitEarlierPages(request.container, written.dot);
+    const message = {
+      kind: 'replicate',
+      request: container === request.container ? request : { ...request, container },
+    } as const;
     const sends: WriteEffects[number][] = [];
     for (const contact of this.contacts) {
       if (contact === local) continue;
-      sends.push(
-        isOwner(contact) ? { kind: 'send', to: contact.node.id, message } : this.sendTo(contact, message.request),
-      );
+      sends.push(isOwner(contact) ? { kind: 'send', to: contact.node.id, message } : this.sendTo(contact, request));
     }
     this.inFlight = sends.length;
     const { durability } = this.task.view.state.settings;

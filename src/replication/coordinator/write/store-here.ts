@@ -31,8 +31,9 @@ import {
   type RequestPlan,
   requirementsOf,
 } from '../routing/request-plan.ts';
-import { mayLackReceipts, purposeOf } from './read-before-write.ts';
+import { mayLackReceipts, purposeOf, withFields } from './read-before-write.ts';
 import type { StoreMessage, WriteReply } from './write-messages.ts';
+import { mayEndAtMinority } from './write-policy.ts';
 
 export interface StoreDeps extends CoordinatorDeps {
   readonly fallback: Fallback;
@@ -80,7 +81,10 @@ export function storeHere(deps: StoreDeps, message: StoreMessage): StoreReply {
 
 function store(deps: StoreDeps, message: StoreMessage, local: Contact): LocalWrite {
   const { replicas, fallback } = deps;
-  const { write, mode } = message;
+  const { mode, view } = message;
+  const write = mayEndAtMinority(view.state, message.write)
+    ? withFields(message.write, { isWeak: true })
+    : message.write;
   if (mode === 'repeat' || isStale(deps, message)) {
     const repeated = (isOwner(local) ? replicas : fallback).repeat(write);
     if (repeated !== undefined) return repeated;

@@ -50,6 +50,7 @@ export class SummaryRead {
   private readonly message: SummaryMessage;
   private ofHints: SummaryMessage | undefined;
   private hedges = 0;
+  private doubters = 0;
 
   constructor(
     private readonly task: SummaryTask,
@@ -86,7 +87,15 @@ export class SummaryRead {
 
   /** Whether an owner may have forgotten an earlier attempt, and no majority rules one out. */
   get isInDoubt(): boolean {
-    return this.merged?.mayHaveForgotten === true && this.count(this.wanted.of, 'complete') < this.wanted.total;
+    return this.doubters > 0 && this.count(this.wanted.of, 'complete') < this.wanted.total;
+  }
+
+  /** Whether the owners that have not replied could still end that doubt. */
+  get mayBeSettled(): boolean {
+    return (
+      this.queried.some(({ state }) => state !== 'complete' && state !== 'partial') ||
+      this.queried.length < this.wanted.of.length
+    );
   }
 
   /** False for messages of an earlier read. */
@@ -135,6 +144,7 @@ export class SummaryRead {
     this.merged = this.merged === undefined ? summary : mergeSummaries(this.merged, summary);
     // A retry would replace later values if the read missed its first attempt. A ranked put then replaces nothing.
     const isRetryDestructive = policy.mayBeRetry && !policy.isRanked;
+    this.doubters += Number(summary.mayHaveForgotten);
     if (!summary.isPartial) this.settle(node, summary.mayHaveForgotten ? 'partial' : 'complete');
     else if (isRetryDestructive) this.settle(node, 'failed', { code: 'declined', reason: 'has lost data' });
     else this.settle(node, 'partial');

@@ -213,7 +213,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
 
   private continueRead(read: SummaryRead): WriteEffects {
     const outcome = read.outcome();
-    if (outcome !== 'pending' && read.isInDoubt) return this.refuseForgottenRetry();
+    if (outcome !== 'pending' && read.isInDoubt) return this.refuseForgottenRetry(read);
     switch (outcome) {
       case 'pending':
         return read.next();
@@ -227,9 +227,10 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   }
 
   /** Applied again, it could erase the writes that have followed its first attempt (rule retries-are-recognised). */
-  private refuseForgottenRetry(): WriteEffects {
-    const detail = 'the owners no longer know whether an earlier attempt of this write was applied: read the key';
-    const details = { outcome: 'unknown', retryable: false, epoch: this.task.view.epoch } as const;
+  private refuseForgottenRetry({ mayBeSettled: retryable }: SummaryRead): WriteEffects {
+    const [owners, advice] = retryable ? ['the reachable owners', 'try again'] : ['the owners', 'read the key'];
+    const detail = `${owners} no longer know whether an earlier attempt of this write was applied: ${advice}`;
+    const details = { outcome: 'unknown', retryable, epoch: this.task.view.epoch } as const;
     this.state = ENDED;
     return [{ kind: 'fail', error: new StoreError('quorum-not-met', detail, details) }];
   }

@@ -1,6 +1,8 @@
 /** Classifies a write to an eventual bucket once. The steps of the write ask its policy, and not its change. */
 
+import type { ClusterState } from '../../../core/cluster/cluster-state.ts';
 import { type Operation, onlyRemoves } from '../../../core/crdt/operation.ts';
+import { isBelowMajority } from '../../../core/quorum/quorum-spec.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
 
 export interface WritePolicy {
@@ -98,3 +100,10 @@ function kindOfOperation(operation: Operation, write: WriteToStore): WriteKind {
 function prefersOneRoundTrip({ attempt, w }: WriteToStore): boolean {
   return attempt === 'first' || (attempt !== 'retry' && (w === 1 || w === 'one'));
 }
+
+/**
+ * Whether a minority of the owners can acknowledge the write. It then gives no rank to a delete, and passes none on
+ * (rule deletes-are-ranked): a later put could miss it, take an earlier timestamp from a slower clock, and be hidden.
+ */
+export const mayEndAtMinority = ({ n, members }: ClusterState, { w, sloppy }: WriteToStore): boolean =>
+  isBelowMajority(w, n) || (sloppy && members.length > n);

@@ -1,5 +1,5 @@
 import { ByteWriter } from '../../../core/bytes.ts';
-import { fill, versionBytes, withoutMarkPages } from '../../../core/causality/container.ts';
+import { fill, versionBytes } from '../../../core/causality/container.ts';
 import type { ObjectKey, Partition } from '../../../core/ids.ts';
 import { tryStore } from '../../../platform/contracts/errors.ts';
 import type { Timer } from '../../../platform/contracts/ports.ts';
@@ -61,8 +61,7 @@ export class DeletePush {
     const owners = view.servingOwnersOf(partition).map(({ id }) => id);
     if (!owners.includes(self)) return;
     const replica = replicas.of(partition);
-    const { siblings, context } = fill(replica.container(key), replica.causalClock);
-    const container = { siblings: withoutMarkPages(siblings), context };
+    const container = fill(replica.container(key), replica.causalClock);
     const dots = versionBytes(container.siblings) > OBJECT_BYTES_MAX ? [] : replica.unsentDeletes.take(key);
     if (dots.length === 0) return;
     writeReplicateRequest(this.out.reset(), { epoch: view.epoch, partition, key, dots, container });

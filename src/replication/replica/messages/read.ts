@@ -1,10 +1,13 @@
 import { type ByteReader, ByteWriter, DecodeError } from '../../../core/bytes.ts';
-import { type Container, decodeContainer, readContainer } from '../../../core/causality/container.ts';
+import { type Container, decodeContainer, readContainer, writeSibling } from '../../../core/causality/container.ts';
 import { compareDots, readDot, writeDot } from '../../../core/causality/dot.ts';
 import { EMPTY_DOTS, readDotSet, writeDotSet } from '../../../core/causality/dot-set.ts';
 import { mayOmit, NO_VERSION } from '../../../core/causality/partial-container.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { Partition } from '../../../core/ids.ts';
+import { winnerWithoutValue } from '../../../core/races/winner-remnants.ts';
+import { FIRST_WITH_RANKED_DELETES } from '../../../core/races/winners.ts';
+import { valuesIn } from '../../../core/versions/sibling-stats.ts';
 import type { Clock, Store } from '../../../platform/contracts/ports.ts';
 import type { IncomingRequest, RequestHandler } from '../../../platform/rpc/incoming.ts';
 import { defineMethod } from '../../../platform/rpc/method.ts';
@@ -34,6 +37,7 @@ export interface ReadHandlerDeps {
   readonly clock: Clock;
   readonly admit: Admit;
   readonly servingState: ServingState;
+  readonly hasFormat: (format: number) => boolean;
   readonly fullReplyBytes?: number | undefined;
 }
 
@@ -73,8 +77,12 @@ export function readHandler(deps: ReadHandlerDeps): RequestHandler {
         mode === 'dots only' && stored !== undefined && stored.length > fullReplyBytes
           ? decodeContainer(stored)
           : undefined;
-      if (large?.siblings.every(mayOmit)) writeDotsOnlyReply(out.reset(), snapshot, large);
-      else writeReadReply(out.reset(), snapshot, stored);
+      if (large?.siblings.every(mayOmit)) {
+        const winner = deps.hasFormat(FIRST_WITH_RANKED_DELETES)
+          ? winnerWithoutValue(valuesIn(large.siblings))
+          : undefined;
+        writeDotsOnlyReply(out.reset(), snapshot, large, winner);
+      } else writeReadReply(out.reset(), snapshot, stored);
       request.reply(out.view());
     }
   };
@@ -112,6 +120,7 @@ export function readReadRequest(source: ByteReader): ReadRequest {
 /** The flags of a reply. */
 const DOTS_ONLY = 1;
 const DELETIONS = 4;
+const WINNER = 8;
 
 type ReadMetadata = Pick<ReadSnapshot, 'causalClock' | 'deletions'>;
 
@@ -121,12 +130,13 @@ export function writeReadReply(out: ByteWriter, metadata: ReadMetadata, stored: 
   if (stored !== undefined) out.raw(stored);
 }
 
-/** A reply without values: the stored context and the dots of the siblings. */
-export function writeDotsOnlyReply(out: ByteWriter, metadata: ReadMetadata, stored: Container): void {
-  writeReadMetadata(out, DOTS_ONLY, metadata);
+/** A reply without values: the stored context, the dots of the siblings, and {@link ReadReply.winner}. */
+export function writeDotsOnlyReply(out: ByteWriter, metadata: ReadMetadata, stored: Container, winner?: Sibling): void {
+  writeReadMetadata(out, winner === undefined ? DOTS_ONLY : DOTS_ONLY | WINNER, metadata);
   writeDotSet(out, stored.context);
   out.varint(stored.siblings.length);
   for (const { dot } of stored.siblings) writeDot(out, dot);
+  if (winner !== undefined) writeSibling(out, winner);
 }
 
 function writeReadMetadata(out: ByteWriter, flags: number, { causalClock, deletions }: ReadMetadata): void {
@@ -139,19 +149,22 @@ function writeReadMetadata(out: ByteWriter, flags: number, { causalClock, deleti
 export interface ReadReply extends ReadMetadata {
   /** In a dots-only reply, a partial container without versions. */
   readonly stored: Container | undefined;
+  /** In a dots-only reply: a tombstone that stands for the highest winner (rule deletes-are-ranked). */
+  readonly winner?: Sibling;
 }
 
 export function readReadReply(source: ByteReader): ReadReply {
   const flags = source.u8();
-  if ((flags & ~(DOTS_ONLY | DELETIONS)) !== 0) throw new DecodeError(`a read answer with the flags ${flags}`);
+  if ((flags & ~(DOTS_ONLY | DELETIONS | WINNER)) !== 0) throw new DecodeError(`a read answer with the flags ${flags}`);
   const causalClock = readDotSet(source);
   const deletions = (flags & DELETIONS) === 0 ? EMPTY_DOTS : readDotSet(source);
   if ((flags & DELETIONS) !== 0 && deletions.length === 0) throw new DecodeError('no deletions after all');
   const isDotsOnly = (flags & DOTS_ONLY) !== 0;
   if (!isDotsOnly && source.remaining === 0) return { causalClock, deletions, stored: undefined };
   const stored = isDotsOnly ? readDotsOnly(source) : readContainer(source);
+  const winner = (flags & WINNER) === 0 ? undefined : { dot: readDot(source), version: source.bytes() };
   source.end();
-  return { causalClock, deletions, stored };
+  return winner === undefined ? { causalClock, deletions, stored } : { causalClock, deletions, stored, winner };
 }
 
 function readDotsOnly(source: ByteReader): Container {

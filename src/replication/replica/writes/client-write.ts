@@ -56,6 +56,8 @@ export interface WriteToStore extends ForwardedWrite {
    * may then be the late duplicate of an acknowledged write.
    */
   readonly isUnchecked?: boolean | undefined;
+  /** A minority of the owners can acknowledge the write. Its coordinator decides that, so it is never sent. */
+  readonly isWeak?: boolean | undefined;
   /** Default: `unknown`. */
   readonly attempt?: AttemptKind | undefined;
   /** Default: the timestamp. */

@@ -149,7 +149,7 @@ export class NewVersions {
     const own = this.receiptFor(write, dot, timestamp);
     if (own?.isRetry) this.requireRoomForRetry(write, before);
     const receipts = own === undefined ? inherited : [own, ...inherited];
-    const isHeir = majorityZone === undefined && !isLww && hasFormat(FIRST_WITH_RANKED_DELETES);
+    const isHeir = majorityZone === undefined && !write.isWeak && !isLww && hasFormat(FIRST_WITH_RANKED_DELETES);
     const replacedWinner = isHeir ? highestWinnerIn(replaced) : undefined;
     const isTombstone = change.kind === 'delete';
     const winnerRank = majorityZone === undefined ? replacedWinner?.rank : timestamp;

@@ -44,3 +44,12 @@ it('spends no row on a sibling that the key had, or on an old one', () => {
   table.note(KEY, [second, written(3, 0)], [second]);
   expect(table.find(KEY, 'write 1')).toEqual({ dot: first.dot, tag: 1 });
 });
+
+it('forgets a name after ten minutes, so that it can be used again', () => {
+  const { time, table } = tableWith(5);
+  table.note(KEY, [written(1, time.ms)], []);
+  time.ms += RECEIPTS_MS + 1;
+  expect([table.find(KEY, 'write 1'), table.completeSinceMs]).toEqual([undefined, time.ms - RECEIPTS_MS]);
+  table.note(KEY, [written(1, time.ms)], []);
+  expect(table.find(KEY, 'write 1')?.tag).toBe(1);
+});

@@ -30,8 +30,8 @@ const [ACTOR, COUNTER, TAG, EPOCH, NOTED_MS, ROW_LENGTH] = [0, 1, 2, 3, 4, 5];
  * It is a ring without an index: every keyed write adds a row, and only a retry searches them, in a tenth of a millisecond.
  */
 export class ReceiptTable {
-  /** On the monotonic clock. The table has every receipt that has come since. */
-  completeSinceMs: number;
+  /** When the latest receipt came that has no row any more, or else when the table was created. */
+  private forgottenMs: number;
   /** For each row, a hash of key and `Idempotency-Key`. */
   private fingerprints = new Float64Array(1);
   private rows = new Float64Array(ROW_LENGTH);
@@ -43,7 +43,12 @@ export class ReceiptTable {
     private readonly deps: ReceiptTableDeps,
     private readonly rowsMax: number,
   ) {
-    this.completeSinceMs = deps.clock.monotonicMs();
+    this.forgottenMs = deps.clock.monotonicMs();
+  }
+
+  /** On the monotonic clock. The table knows every receipt that has come since. */
+  get completeSinceMs(): number {
+    return Math.max(this.forgottenMs, this.deps.clock.monotonicMs() - RECEIPTS_MS);
   }
 
   /** Notes the writes among `arrived` that the key did not have `before`, also those that a later one has replaced. */
@@ -60,12 +65,15 @@ export class ReceiptTable {
 
   /** The dot and the tag of a receipt with this name. */
   find(key: ObjectKey, idempotencyKey: string): { readonly dot: Dot; readonly tag: number } | undefined {
-    const row = this.fingerprints.subarray(0, this.count).indexOf(this.fingerprintOf(key, idempotencyKey));
-    if (row < 0) return undefined;
-    const [actor = 0, counter = 0, tag = 0, sent = 0] = this.rows.subarray(row * ROW_LENGTH);
-    // The bucket may have been deleted, and begun anew with the same names.
-    if (mayBeDeleted(this.deps.currentView(), { key, epoch: epoch(sent) })) return undefined;
-    return { dot: { actor: actor as Actor, counter }, tag };
+    const [fingerprints, wanted] = [this.fingerprints.subarray(0, this.count), this.fingerprintOf(key, idempotencyKey)];
+    for (let row = fingerprints.indexOf(wanted); row >= 0; row = fingerprints.indexOf(wanted, row + 1)) {
+      const [actor = 0, counter = 0, tag = 0, sent = 0, notedMs = 0] = this.rows.subarray(row * ROW_LENGTH);
+      // A name may be used again after its time, or in a bucket that was deleted and has begun anew.
+      if (notedMs < this.completeSinceMs || mayBeDeleted(this.deps.currentView(), { key, epoch: epoch(sent) }))
+        continue;
+      return { dot: { actor: actor as Actor, counter }, tag };
+    }
+    return undefined;
   }
 
   private fingerprintOf(key: ObjectKey, idempotencyKey: string): number {
@@ -78,7 +86,7 @@ export class ReceiptTable {
     const row = this.count % this.fingerprints.length;
     const { rows } = this;
     const at = row * ROW_LENGTH;
-    if (this.count++ > row) this.completeSinceMs = rows[at + NOTED_MS] ?? 0;
+    if (this.count++ > row) this.forgottenMs = rows[at + NOTED_MS] ?? 0;
     this.fingerprints[row] = fingerprint;
     rows[at + ACTOR] = actor;
     rows[at + COUNTER] = counter;
