@@ -13,7 +13,7 @@ const REQUEST_LIMITS: ByNodes<{ readonly alone: RequestLimit; readonly burst: Re
     'GET, owner': { alone: [2, 2, 189, 0], burst: [2, 2, 190, 0] },
     'PUT, owner': { alone: [6, 6, 454, 3], burst: [6, 0.29, 375, 0.1] },
     'keyed PUT, owner': { alone: [6, 6, 526, 3], burst: [6, 0.29, 443, 0.1] },
-    'PUT with context, owner': { alone: [4, 4, 390, 3], burst: [4, 0.19, 333, 0.1] },
+    'PUT with context, owner': { alone: [4, 4, 438, 3], burst: [4, 0.19, 378, 0.1] },
     'lww PUT, owner': { alone: [4, 4, 380, 3], burst: [4, 0.19, 326, 0.1] },
     'batch item, owner': { alone: [6, 6, 467, 3], burst: [6, 0.29, 384, 0.1] },
     'linearizable GET, owner': { alone: [2, 2, 67, 0], burst: [2, 0.1, 38, 0] },
@@ -24,7 +24,7 @@ const REQUEST_LIMITS: ByNodes<{ readonly alone: RequestLimit; readonly burst: Re
     'GET, owner': { alone: [2, 2, 190, 0], burst: [2, 2, 192, 0] },
     'PUT, owner': { alone: [6, 6, 464, 3], burst: [6, 1.68, 406, 0.1] },
     'keyed PUT, owner': { alone: [6, 6, 540, 3], burst: [6, 1.66, 475, 0.1] },
-    'PUT with context, owner': { alone: [4, 4, 395, 3], burst: [4, 0.57, 346, 0.1] },
+    'PUT with context, owner': { alone: [4, 4, 443, 3], burst: [4, 0.57, 391, 0.1] },
     'lww PUT, owner': { alone: [4, 4, 386, 3], burst: [4, 0.57, 338, 0.1] },
     'batch item, owner': { alone: [6, 6, 477, 3], burst: [6, 1.62, 412, 0.1] },
     'linearizable GET, owner': { alone: [2, 2, 67, 0], burst: [2, 0.37, 43, 0] },
@@ -44,8 +44,8 @@ const REQUEST_LIMITS: ByNodes<{ readonly alone: RequestLimit; readonly burst: Re
 
 /** In a second. Anti-entropy (`unchanged`) runs at random intervals, so its limits are a quarter above its figures. */
 const IDLE_LIMITS: ByNodes<readonly [frames: number, bytes: number]> = {
-  3: { heartbeat: [6.6, 275], raft: [4.4, 321], unchanged: [1.7, 27] },
-  9: { heartbeat: [26.4, 1099], raft: [5.9, 428], unchanged: [5.3, 87] },
+  3: { heartbeat: [6.6, 275], raft: [4.4, 348], unchanged: [1.7, 27] },
+  9: { heartbeat: [26.4, 1099], raft: [5.9, 464], unchanged: [5.3, 87] },
 };
 
 /** With three nodes, a feed's snapshots send no message, so only its steps would show a cost for each partition. */
@@ -57,9 +57,9 @@ const BULK_LIMITS: ByNodes<readonly [messages: number, steps: number]> = {
 /** The lookups of a new key are mostly those of its bucket's counts: one in each partition after a checkpoint. */
 const CALL_LIMITS: Readonly<Record<string, readonly [lookups: number, checksums: number, clockReads: number]>> = {
   'PUT, new key': [1.2, 7.1, 23.2],
-  'PUT, stored key': [5, 17, 33.2],
+  'PUT, stored key': [5, 17, 35.2],
   'batch item, new key': [1.2, 7.2, 21.2],
-  'batch item, stored key': [5, 17, 31.1],
+  'batch item, stored key': [5, 17, 33.2],
 };
 
 /** Limits are rounded, ids vary in length, and one more heartbeat may fall into the idle period. */

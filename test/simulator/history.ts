@@ -2,7 +2,7 @@ import type { Dot } from '../../src/core/causality/dot.ts';
 import { compareDots, formatDot, sameDot } from '../../src/core/causality/dot.ts';
 import { type DotSet, hasDot } from '../../src/core/causality/dot-set.ts';
 import type { Epoch, NodeId, ObjectKey } from '../../src/core/ids.ts';
-import { headOf } from '../../src/core/versions/version.ts';
+import { headOf, type VersionHead } from '../../src/core/versions/version.ts';
 import type { ErrorCode, WriteOutcome } from '../../src/platform/contracts/errors.ts';
 import type { Operation } from './planning/plan.ts';
 import type { Minted } from './world/observed-store.ts';
@@ -80,6 +80,8 @@ export interface WriteEvent extends Minted {
   readonly name: string;
   /** The operation of a put, by its value. */
   readonly operation: number | undefined;
+  /** Of a checked delete. It has no `version` here, but puts lose to it. */
+  readonly deleteRank?: Pick<VersionHead, 'rank' | 'majorityZone'>;
 }
 
 /** What clients asked and were told, and the write events behind it: what the checkers judge. */
@@ -171,7 +173,7 @@ export class History {
 
   /**
    * For each dot of the key the moment from which it may rightly be covered: when a blind write had read it, a client
-   * sent a context that covers it, or a put was stored to which it loses. A context is honest if all that it covers was
+   * sent a context that covers it, or a write was stored to which it loses. A context is honest if all that it covers was
    * coverable when it was given out: without the time a dishonest one would make itself true by being used.
    */
   coverableSince(key: ObjectKey): ReadonlyMap<string, number> {
@@ -229,6 +231,11 @@ export class History {
         } else if (head.majorityZone !== undefined && head.majorityZone === otherHead.majorityZone)
           cover(other, event.atMs);
       }
+    }
+    for (const { deleteRank, atMs } of events) {
+      if (deleteRank?.majorityZone === undefined) continue;
+      for (const { event, head } of values)
+        if (head.majorityZone === deleteRank.majorityZone && head.rank <= deleteRank.rank) cover(event, atMs);
     }
     return since;
   }

@@ -12,6 +12,7 @@ import { CLOCK_SKEW_MS_MAX } from '../../src/features/linearizable/paxos/accepto
 import type { ClusterConfig } from '../../src/platform/config/cluster-config.ts';
 import { FatalError, messageOf } from '../../src/platform/contracts/errors.ts';
 import type { Hashes } from '../../src/platform/system/hash.ts';
+import { TOMBSTONES_GONE_MS } from '../support/requests.ts';
 import { RaftWatch } from './checkers/agreement.ts';
 import {
   CheckpointsAtRest,
@@ -391,7 +392,7 @@ export class Simulation {
     const skippedMs = await forgetDeletedKeys(this);
     // Clocks that agree from here on make more due in all kinds of values. What had to stay is looked at again after half the time that it has waited.
     await this.until(
-      (this.world.nowMs + skippedMs) / 2 + SETTLE_MS,
+      (this.world.nowMs + skippedMs) / 2 + SETTLE_MS + TOMBSTONES_GONE_MS,
       whenStored(this.machines, () => this.buckets.areDeletesForgotten && arePartsForgotten(this)),
     );
     await expectLittleOverhead(this);
@@ -551,8 +552,9 @@ export class Simulation {
     if (event.write === undefined) this.tally.note('an owner deleted losers in a merge');
     const operation = putIn(event) === undefined ? undefined : Number(putIn(event));
     // Owners drop tombstones in their own time.
-    const version = event.version && !headOf(event.version).isTombstone ? event.version : undefined;
-    this.history.minted({ ...event, version, atMs: this.world.nowMs, name: formatDot(event.dot), operation });
+    const head = event.version && headOf(event.version);
+    const stored = head?.isTombstone ? { version: undefined, deleteRank: head } : {};
+    this.history.minted({ ...event, ...stored, atMs: this.world.nowMs, name: formatDot(event.dot), operation });
   }
 
   private logged(id: NodeId, level: string, message: string, fields: object): void {

@@ -106,7 +106,7 @@ export class Counter extends CrdtHandle {
   }
 }
 
-/** A set of strings. An element that one client adds while another one removes it stays (add wins). */
+/** A set of strings. A removal never undoes an addition that follows its read (add wins). */
 export class TextSet extends CrdtHandle {
   private readonly observed = new Observed();
 

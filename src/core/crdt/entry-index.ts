@@ -65,7 +65,7 @@ class EntryIndex {
   private readonly byName = new Map<string, Siblings>();
   /** The number of set members in each field. */
   private readonly members = new Map<string, number>();
-  /** Receipts, removals and entries that say when the value expires. They matter to every operation. */
+  /** Receipts, tombstones, removals and entries that say when the value expires. They matter to every operation. */
   private readonly alwaysAffected = new Set<Sibling>();
   /** The type of the first entry. `foreignCount` counts the siblings of other types. */
   private type: CrdtType | undefined;
@@ -119,7 +119,7 @@ class EntryIndex {
       this.sinceMs ??= decoded.sinceMs;
       if (decoded.sinceMs !== this.sinceMs) this.otherStartCount += by;
       if (decoded.expiresMs !== undefined) this.expiring += by;
-    } else if (!outlivesValue(sibling)) this.foreignCount += by;
+    } else if (!outlivesValue(sibling) && !headOf(sibling.version).isTombstone) this.foreignCount += by;
     if (decoded !== undefined && isFieldEntry(decoded)) this.countField(decoded, by);
     else if (by === 1) this.alwaysAffected.add(sibling);
     else this.alwaysAffected.delete(sibling);

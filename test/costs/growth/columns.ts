@@ -126,7 +126,7 @@ function stopRepair({ cluster }: Scene): void {
 
 function serveWhileBehind(scene: Scene): void {
   scene.coordinators = [N3, N1, N2];
-  if (scene.objects(N3) === scene.objects(N1)) scene.problems.add('n3 has caught up, although its repair is held up');
+  if (scene.hasCaughtUp(N3)) scene.problems.add('n3 has caught up, although its repair is held up');
 }
 
 function members(coordinators: readonly NodeId[]): Grow {

@@ -83,6 +83,12 @@ export class Scene {
     return this.cluster.store(id).stats().objects;
   }
 
+  /** Whether the node has stored all that n1 has. Counts of objects cannot tell, since a tombstone is one too. */
+  hasCaughtUp(id: NodeId): boolean {
+    const { partition } = this.api(0).ringOf(BUCKET, ROOM);
+    return isSubset(this.cluster.store(N1).causalClock(partition), this.cluster.store(id).causalClock(partition));
+  }
+
   /** Waits until the node has logged the writes that n1 has now. */
   async catchUp(id: NodeId): Promise<void> {
     const { partition } = this.api(0).ringOf(BUCKET, ROOM);

@@ -2,7 +2,7 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { UNLIMITED } from '../../../src/core/cluster/bucket-properties.ts';
 import type { GetRequest, WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
-import { get, put, valuesOf } from '../../support/requests.ts';
+import { get, put, TOMBSTONES_GONE_MS, valuesOf } from '../../support/requests.ts';
 
 describe('a value that expires', () => {
   const cluster = new InProcessCluster({ partitions: 2 });
@@ -19,7 +19,7 @@ describe('a value that expires', () => {
     expect(shown).toMatchObject({ value: Buffer.from('v'), expiresMs: (shown?.timestampMs ?? 0) + 3000 });
     await cluster.pass(200);
     for (const node of cluster.ids) expect((await read(get('session', { r: 1 }), node)).siblings).toEqual([]);
-    await cluster.pass(1500);
+    await cluster.pass(TOMBSTONES_GONE_MS);
     expect(objects()).toEqual(before);
   });
 

@@ -2,6 +2,7 @@
 import { beforeEach, expect, it } from 'vitest';
 import { runCount } from '../../../src/core/causality/dot-set.ts';
 import { nodeId, objectKey, partition } from '../../../src/core/ids.ts';
+import { headOf } from '../../../src/core/versions/version.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { get, put, remove, valuesOf } from '../../support/requests.ts';
 
@@ -26,7 +27,8 @@ const writeAll = async (requests: readonly ReturnType<typeof put>[]) => {
 const storedAt = (id: string, i: number): string =>
   replicaAt(id)
     .container(objectKey('b', name(i)))
-    .siblings.map(({ version }) => Buffer.from(version).toString().slice(-3))
+    .siblings.filter(({ version }) => !headOf(version).isTombstone)
+    .map(({ version }) => Buffer.from(version).toString().slice(-3))
     .join();
 const newValue = (i: number): string => (isDeleted(i) ? '' : 'new');
 

@@ -16,7 +16,7 @@ export const CONTEXT_MUTATIONS: readonly Mutation[] = [
   {
     ...{ ...OF_WRITES, ...IN_CHAINS },
     name: "a write's context covers what an unseen sibling has replaced",
-    find: 'seenUpTo === 0 && !outlivesValue(sibling)',
+    find: 'isUnseen && !outlivesValue(sibling)',
     replace: 'false',
     checkers: ['write contexts'],
   },

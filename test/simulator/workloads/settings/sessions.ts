@@ -1,13 +1,17 @@
+import type { Sibling } from '../../../../src/core/causality/sibling-list.ts';
 import { UNLIMITED } from '../../../../src/core/cluster/bucket-properties.ts';
+import { isExpiryEntry } from '../../../../src/core/crdt/entries.ts';
 import { bucketOf, keyOf, type ObjectKey, objectKey } from '../../../../src/core/ids.ts';
 import { TOUCH } from '../../../../src/core/key-change.ts';
 import { isLinearizable, isTombstone } from '../../../../src/core/versions/encoded-version.ts';
+import { headOf } from '../../../../src/core/versions/version.ts';
 import type { WriteRequest } from '../../../../src/replication/coordinator/api.ts';
 import { SKEW_MS_MAX } from '../../../../src/replication/membership/failure-detection/peer-clocks.ts';
 import { remove } from '../../../support/crdts.ts';
-import { changeTo, put } from '../../../support/requests.ts';
+import { changeTo, put, TOMBSTONES_GONE_MS } from '../../../support/requests.ts';
 import { ownedContainers } from '../../checkers/stored-data.ts';
 import type { Simulation } from '../../simulation.ts';
+import type { Machine } from '../../world/machine.ts';
 import { BucketWorkload, SETTLE_MS } from './bucket-workload.ts';
 import { addition, type Call, QUORUMS, type Quorums, readKey, send, TIMEOUT_MS } from './call.ts';
 import { CLOCKS_DIFFER, SessionHistory } from './session-history.ts';
@@ -61,7 +65,8 @@ export class Sessions extends BucketWorkload<SessionOperation> {
     // A node whose clock disagrees with the others drops nothing.
     if (this.clocks.apartMs(nowMs + SETTLE_MS) > SKEW_MS_MAX) return this.judge('ended sessions', CLOCKS_DIFFER);
     // What had to stay is looked at again after half the time that it has waited.
-    await this.eventually(nowMs / 2 + 2 * SETTLE_MS, () => this.ended.flatMap((key) => this.remainsOf(key))[0]);
+    const withinMs = nowMs / 2 + SETTLE_MS + TOMBSTONES_GONE_MS;
+    await this.eventually(withinMs, () => this.ended.flatMap((key) => this.remainsOf(key))[0]);
   }
 
   private isPrepared(bucket: string, node: number): boolean {
@@ -82,10 +87,14 @@ export class Sessions extends BucketWorkload<SessionOperation> {
     );
   }
 
-  /** A linearizable key keeps its tombstone for another minute, which runs with `churn` wait for. */
+  /**
+   * A linearizable key keeps its tombstone for another minute, which runs with `churn` wait for. An emptied set keeps
+   * the time at which it expires, for later additions.
+   */
   private remainsOf(key: ObjectKey): readonly string[] {
     return ownedContainers(this.simulation, key)
       .filter(({ stored }) => !stored.siblings.every(({ version }) => isLinearizable(version) && isTombstone(version)))
+      .filter(({ stored, machine }) => !stored.siblings.every((one) => isPendingExpiry(one, machine)))
       .map(({ machine }) => `${key} has ended, and ${machine.id} still stores it`);
   }
 
@@ -100,4 +109,9 @@ function changeOf(kind: SessionOperation['kind'], text: string): WriteRequest['c
   if (kind === 'touch') return TOUCH;
   if (kind === 'remove') return { kind: 'operate', operation: { type: 'set', steps: [remove(text)] } };
   return kind === 'add' ? addition(text) : changeTo(kind === 'delete' ? undefined : text);
+}
+
+function isPendingExpiry(sibling: Sibling, { node }: Machine): boolean {
+  const { expiresMs = 0 } = headOf(sibling.version);
+  return isExpiryEntry(sibling) && expiresMs > (node?.membership.peerClocks.nowMs() ?? 0);
 }
