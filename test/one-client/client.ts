@@ -3,7 +3,7 @@ import type { Machine } from '../simulator/world/machine.ts';
 import type { TestResponse } from '../support/http-server.ts';
 import { type Cluster, type HttpRequest, PATIENCE_MS } from './cluster.ts';
 import type { History } from './history.ts';
-import { type Attempt, type Expiry, hullOf, type Period, Reference } from './reference.ts';
+import { type Attempt, hullOf, type Period, Reference } from './reference.ts';
 import { type Address, isLarge, type Properties, pathOf, propertiesRequest, type WriteRequest } from './requests.ts';
 import {
   describeResponse,
@@ -180,7 +180,7 @@ export class Client {
     const latestMs = outcome === 'unknown' ? sentMs + (route?.delayMsMax ?? 0) + PATIENCE_MS : doneMs;
     const attempt = {
       outcome: outcome === 'exact' && write.readsOne ? 'read one owner' : outcome,
-      expiry: expiryOf(write, bucket, sentMs, latestMs),
+      ...expiryOf(write, bucket, sentMs, latestMs),
       period,
     } as const;
     return { attempt, isAcknowledged, hasFailed };
@@ -264,8 +264,18 @@ function reject({ subject }: Key, problem: string | undefined): void {
 }
 
 /** The expiry that the write sets, if it is applied between the two times. */
-function expiryOf({ ttl }: WriteRequest, { possible }: Bucket, fromMs: number, toMs: number): Expiry | undefined {
-  if (ttl === 'keep') return undefined;
-  const defaults = possible.map(({ ttl }) => (ttl ? 1000 * Number.parseInt(ttl, 10) : Number.POSITIVE_INFINITY));
-  return hullOf((ttl === 'default' ? defaults : [ttl]).map((ms) => ({ fromMs: fromMs + ms, toMs: toMs + ms })));
+function expiryOf(
+  { method, ttl }: WriteRequest,
+  { possible }: Bucket,
+  fromMs: number,
+  toMs: number,
+): Pick<Attempt, 'expiry' | 'mayKeepExpiry'> {
+  const withoutTtl = method === 'POST' ? 'keep' : Number.POSITIVE_INFINITY;
+  const defaults = possible.map(({ ttl }) => (ttl ? 1000 * Number.parseInt(ttl, 10) : withoutTtl));
+  const ttls = ttl === 'default' ? defaults : [ttl];
+  const expiries = ttls.flatMap((ms) => (ms === 'keep' ? [] : { fromMs: fromMs + ms, toMs: toMs + ms }));
+  return {
+    expiry: expiries.length === 0 ? undefined : hullOf(expiries),
+    mayKeepExpiry: ttls.includes('keep') && expiries.length > 0,
+  };
 }

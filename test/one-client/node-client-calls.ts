@@ -44,12 +44,12 @@ export class NodeClientCalls {
   }
 
   /** An abandoned attempt that has reached no majority may count as a new write, but an increment counts once. */
-  allowRepetition({ removes, adds, ttl }: WriteRequest): void {
+  allowRepetition({ removes, adds, ttl, endsExpiry = false }: WriteRequest): void {
     const { nowMs } = this.client;
     const once = adds.map((item) => (typeof item.value === 'number' ? { ...item, value: 0 } : item));
     const expiry = ttl === 'keep' ? undefined : { ...NEVER, fromMs: nowMs - PATIENCE_MS };
     const period = { sentMs: nowMs - PATIENCE_MS, doneMs: nowMs };
-    this.key.reference.apply({ removes, adds: once }, { outcome: 'unknown', expiry, period });
+    this.key.reference.apply({ removes, adds: once, endsExpiry }, { outcome: 'unknown', expiry, period });
   }
 
   private withContext(write: WriteRequest): WriteRequest {
@@ -73,10 +73,10 @@ export class NodeClientCalls {
     }
     // Without an `Idempotency-Key`, each attempt is a write of its own.
     if (id === undefined) for (const attempt of attempts) key.reference.apply({ ...write }, attempt);
-    else this.record(write, id, attempts, attempts.length > 2 || first?.route.delayMsMax !== 0);
+    else this.record(write, id, attempts);
   }
 
-  private record(write: WriteRequest, id: string, attempts: readonly Attempt[], mayBeginLate: boolean): void {
+  private record(write: WriteRequest, id: string, attempts: readonly Attempt[]): void {
     const { reference, address } = this.key;
     const [first, last] = [attempts[0], attempts.at(-1)];
     if (first === undefined || first === last || last?.outcome !== 'exact') {
@@ -88,8 +88,7 @@ export class NodeClientCalls {
     const leftovers = {
       hasElements: address.type !== 'value',
       removesUnseen: () => write.alsoRemoves === true && this.client.wasStoredBehind(id),
-      mayRemoveExpiry: mayBeginLate && address.type === 'counter' && expiry?.toMs === NEVER.toMs,
     };
-    reference.applyRetried(write, { outcome: 'exact', expiry, period }, leftovers);
+    reference.applyRetried(write, { ...last, expiry, period }, leftovers);
   }
 }

@@ -29,6 +29,8 @@ export interface Period {
 export interface Write {
   readonly removes: (item: Item) => boolean;
   readonly adds: readonly Item[];
+  /** The write deletes a counter, set or map, whose expiry outlasts any other removal of its items. */
+  readonly endsExpiry?: boolean;
 }
 
 /** One request for a write that may have been applied. */
@@ -37,6 +39,8 @@ export interface Attempt {
   readonly outcome: 'exact' | 'read one owner' | 'owner and fallbacks' | 'only fallbacks' | 'unknown';
   /** The new expiry of the whole key. Undefined: it stays. */
   readonly expiry: Expiry | undefined;
+  /** The expiry may also stay, since the client does not know whether the bucket has a `ttl`. */
+  readonly mayKeepExpiry?: boolean;
   readonly period: Period;
 }
 
@@ -49,11 +53,7 @@ export interface Leftovers {
    * Its additions can then return. An attempt that begins late makes this true afterwards.
    */
   readonly removesUnseen: () => boolean;
-  /** The write increments a plain counter without any `ttl`, and the attempt may begin late. */
-  readonly mayRemoveExpiry: boolean;
 }
-
-const NO_CHANGE: Write = { removes: () => false, adds: [] };
 
 /** Nothing is judged this close to an expiry. */
 export const MARGIN_MS = 1000;
@@ -72,10 +72,21 @@ interface Entry extends Item {
   readonly isPossible?: () => boolean;
 }
 
+/** An expiry that the key may have. */
+interface KeyExpiry {
+  readonly expiry: Expiry;
+  /** Whether a majority has it, if any owner does. Only then is an exact write sure to replace it. */
+  readonly isKnown: boolean;
+}
+
+const NO_EXPIRY: KeyExpiry = { expiry: NEVER, isKnown: true };
+
 type Returning = Item & Pick<Entry, 'isPossible'>;
 
 export class Reference {
   private entries: Entry[] = [];
+  /** What an operation without a `ttl` may keep. An empty set or map has an expiry too (docs/data-types.md). */
+  private expiries: readonly KeyExpiry[] = [NO_EXPIRY];
   /** Writes that have taken effect for good: their retries change nothing. */
   private readonly applied = new Set<Write>();
   /** The other writes that may have been applied, and whether they were acknowledged. */
@@ -96,7 +107,6 @@ export class Reference {
    * within `attempt.period`, whenever those attempts appear. `leftovers` is what they may still do.
    */
   applyRetried(write: Write, attempt: Attempt, leftovers: Leftovers): void {
-    const { expiry = NEVER, period } = attempt;
     const mayReturn = write.adds.flatMap((item): Returning | [] => {
       if (typeof item.value === 'number' || !leftovers.hasElements) return [];
       this.duplicates.push(item);
@@ -104,8 +114,7 @@ export class Reference {
       return { ...item, isPossible: leftovers.removesUnseen };
     });
     this.apply(write, attempt);
-    this.allowReturn(mayReturn, expiry);
-    if (leftovers.mayRemoveExpiry) this.pending.push([NO_CHANGE, { outcome: 'unknown', expiry: NEVER, period }]);
+    this.allowReturn(mayReturn, this.expiryOfItems(attempt));
   }
 
   private allowReturn(items: readonly Returning[], expiry: Expiry): void {
@@ -121,7 +130,7 @@ export class Reference {
   }
 
   apply(write: Write, attempt: Attempt): void {
-    const { outcome, expiry, period } = attempt;
+    const { outcome, period } = attempt;
     if (this.applied.has(write) && outcome === 'exact') return;
     this.recent.push(write);
     if (outcome !== 'exact' && outcome !== 'read one owner') {
@@ -132,25 +141,38 @@ export class Reference {
     // An item that no majority has may arrive after this write, and then shares its expiry.
     this.entries = this.entries.filter((entry) => entry.stored < STORED.majority || !isExpired(entry, period));
     const own = this.entries.filter((entry) => entry.write === write && !this.applied.has(write));
+    this.dropExpiries(period);
     this.change(write, isRetry ? { ...attempt, outcome: 'unknown' } : attempt);
     const isAcknowledged = outcome !== 'unknown' && !this.applied.has(write);
     const acknowledged = outcome === 'exact' || outcome === 'read one owner' ? STORED.majority : STORED.somewhere;
     const stored = isAcknowledged ? acknowledged : STORED.perhaps;
-    for (const entry of own) entry.stored = Math.max(entry.stored, stored);
+    const expiry = this.expiryOfItems(attempt);
+    for (const entry of own) {
+      entry.stored = Math.max(entry.stored, stored);
+      entry.expiry = hullOf([entry.expiry, expiry]);
+    }
     if (own.length === 0) {
       // The items of an earlier attempt may have expired already.
-      const added = {
-        write,
-        stored: isRetry ? STORED.perhaps : stored,
-        removed: 'no',
-        expiry: expiry ?? NEVER,
-      } as const;
+      const added = { write, stored: isRetry ? STORED.perhaps : stored, removed: 'no', expiry } as const;
       this.entries.push(...write.adds.map((item) => ({ ...item, ...added })));
     }
     for (const [late, its] of this.pending) if (late !== write) this.change(late, { ...its, period });
     if (outcome === 'unknown') this.pending.push([write, attempt]);
     if (outcome === 'exact') this.applied.add(write);
     else this.inDoubt.set(write, isAcknowledged || this.inDoubt.get(write) === true);
+  }
+
+  /** An expiry ends with its value. The next value begins without one. */
+  private dropExpiries(period: Period): void {
+    if (this.expiries.some((one) => mayBeExpired(one, period)))
+      this.expiries = [NO_EXPIRY, ...this.expiries.filter((one) => one !== NO_EXPIRY && !isExpired(one, period))];
+  }
+
+  /** The expiry of the items that the attempt has just added. */
+  private expiryOfItems({ outcome, expiry, mayKeepExpiry }: Attempt): Expiry {
+    if (expiry !== undefined && !mayKeepExpiry) return expiry;
+    // An attempt with an unknown outcome may begin after the value has expired.
+    return hullOf([...this.expiries.map((one) => one.expiry), ...(outcome === 'unknown' ? [NEVER] : [])]);
   }
 
   mayBeApplied(write: Write): boolean {
@@ -206,6 +228,7 @@ export class Reference {
       removed: hasSiblings && item.field === VALUE ? 'perhaps' : 'no',
       expiry: expiry ?? hullOf(this.possibleEntries.filter((one) => isPartOf(one, item)).map((one) => one.expiry)),
     }));
+    this.expiries = (expiry ? [{ expiry }] : this.expiries).map((one) => ({ ...one, isKnown: true }));
     for (const [write, isAcknowledged] of this.inDoubt) if (isAcknowledged) this.applied.add(write);
     this.inDoubt.clear();
     this.pending = [];
@@ -214,8 +237,10 @@ export class Reference {
   }
 
   /** Applies a write to the earlier items. Only an exact write is sure to have seen those that a majority has. */
-  private change({ removes }: Write, { outcome, expiry, period }: Attempt): void {
+  private change({ removes, endsExpiry }: Write, { outcome, expiry, mayKeepExpiry, period }: Attempt): void {
     const hasSeen = (entry: Entry): boolean => outcome === 'exact' && entry.stored >= STORED.majority;
+    // An item that a delete has missed stays without the expiry that the delete has seen.
+    const next = endsExpiry ? NEVER : expiry;
     this.entries = this.entries.filter((entry) => !(removes(entry) && hasSeen(entry)));
     for (const entry of this.entries) {
       const hasReadOwner = outcome === 'owner and fallbacks' || outcome === 'read one owner';
@@ -223,8 +248,11 @@ export class Reference {
       const mayBeGone = removes(entry) || (expiry !== undefined && mayBeExpired(entry, period));
       if (isReplaced) entry.removed = 'eventually';
       else if (mayBeGone && entry.removed === 'no') entry.removed = 'perhaps';
-      if (expiry !== undefined) entry.expiry = hasSeen(entry) ? expiry : hullOf([entry.expiry, expiry]);
+      if (next !== undefined) entry.expiry = hasSeen(entry) && !mayKeepExpiry ? next : hullOf([entry.expiry, next]);
     }
+    if (next === undefined) return;
+    const kept = this.expiries.filter(({ isKnown }) => !isKnown || outcome !== 'exact' || mayKeepExpiry);
+    this.expiries = [...kept, { expiry: next, isKnown: outcome === 'exact' || endsExpiry === true }];
   }
 
   private get possibleEntries(): readonly Entry[] {
@@ -247,8 +275,9 @@ export class Reference {
 /** The field of plain values. */
 export const VALUE = 'value';
 
-const isExpired = ({ expiry }: Entry, { sentMs }: Period): boolean => sentMs > expiry.toMs + MARGIN_MS;
-const mayBeExpired = ({ expiry }: Entry, { doneMs }: Period): boolean => doneMs >= expiry.fromMs - MARGIN_MS;
+const isExpired = ({ expiry }: Entry | KeyExpiry, { sentMs }: Period): boolean => sentMs > expiry.toMs + MARGIN_MS;
+const mayBeExpired = ({ expiry }: Entry | KeyExpiry, { doneMs }: Period): boolean =>
+  doneMs >= expiry.fromMs - MARGIN_MS;
 
 const isPartOf = (entry: Item, item: Item): boolean =>
   entry.field === item.field && (typeof item.value === 'number' || entry.value === item.value);

@@ -26,7 +26,7 @@ export interface Mix {
 }
 
 export interface WriteRequest extends HttpRequest, Write {
-  /** In ms, or infinite. `default`: the bucket's. `keep`: the expiry of the key stays. */
+  /** In ms, or infinite. `keep`: the expiry of the key stays. `default`: the bucket's, or else `keep` for an operation. */
   readonly ttl: number | 'default' | 'keep';
   /** Whether the write is applied only if the key exists (true), or only if it does not (false). */
   readonly needsKey?: boolean;
@@ -76,8 +76,10 @@ export const propertiesRequest = (bucket: string, properties: Properties): HttpR
 /** `id` is unique, and tells the write's values from all others. */
 export function drawWrite(dice: Dice, mix: Mix, address: Address, isLinearizable: boolean, id: string): WriteRequest {
   const { bucket, name, type } = address;
-  if (dice.chance(type === 'value' ? mix.deletes : mix.deletes / 2))
-    return { method: 'DELETE', target: `/v1/kv/${bucket}/${name}`, removes: () => true, adds: [], ttl: 'keep' };
+  if (dice.chance(type === 'value' ? mix.deletes : mix.deletes / 2)) {
+    const effects = { removes: () => true, adds: [], endsExpiry: type !== 'value' };
+    return { method: 'DELETE', target: `/v1/kv/${bucket}/${name}`, ...effects, ttl: 'keep' };
+  }
   if (type !== 'value') return drawOperation(dice, mix, address, id);
   if (dice.chance(mix.expiries / 2)) {
     const { query, ttl } = drawExpiry(dice);

@@ -18,7 +18,9 @@ const PLAIN: Mix = { deletes: 0, expiries: 0 };
 const EXPIRING: Mix = { deletes: 0, expiries: 1 };
 
 const hasShortTtl = ({ ttl }: WriteRequest): boolean => typeof ttl === 'number' && ttl <= SHORT_TTL_MS;
-const isLasting = (write: WriteRequest): boolean => write.ttl !== 'keep' && !hasShortTtl(write);
+/** Only a put lifts an expiry without naming another. */
+const isLasting = (write: WriteRequest): boolean =>
+  typeof write.ttl === 'number' ? !hasShortTtl(write) : write.method === 'PUT';
 
 /** Draws the calls for one key around an abandoned attempt. The later calls tend to undo or outlast that attempt. */
 export class Story {
@@ -53,7 +55,8 @@ export class Story {
     const abandoned = this.liftsExpiry ? this.drawSuch(EXPIRING, hasShortTtl) : this.draw(this.mix);
     await this.call(abandoned, { node, route: stall });
     const retriedMs = this.cluster.nowMs;
-    const lifting = this.liftsExpiry ? this.drawSuch(dice.pick([EXPIRING, PLAIN, PLAIN]), isLasting) : undefined;
+    const mixes = calls.key.address.type === 'value' ? [EXPIRING, PLAIN, PLAIN] : [EXPIRING];
+    const lifting = this.liftsExpiry ? this.drawSuch(dice.pick(mixes), isLasting) : undefined;
     if (lifting !== undefined) await this.call(lifting);
     else await this.writeSome(dice.pick([0, 1, 1, 2]), dice.pick([this.mix, PLAIN]));
     if (this.writesMany) await this.writeSome(MANY_WRITES, PLAIN);
