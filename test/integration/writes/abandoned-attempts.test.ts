@@ -283,6 +283,36 @@ describe.each([3, 5])('on %i nodes, a first attempt that arrives after a removal
   });
 });
 
+describe.each(['before', 'after'])('the ttl of a first attempt that arrives %s a deleted value begins anew', (when) => {
+  it.each([
+    ['counter', increment(1), increment(10), '10'],
+    ['set', add('tea'), add('milk'), '["milk"]'],
+    ['map', increment(1, 'visits'), assign('name', 'Ada'), '{"name":"Ada"}'],
+  ] as const)('does not make the new %s expire', async (type, old, next, expected) => {
+    const { cluster, call, retryElsewhere, heal, read } = await start();
+    await retryElsewhere(operation(type, old, { ttlMs: 20_000 }));
+    await call(remove('k'));
+    if (when === 'before') await heal();
+    await call(operation(type, next));
+    await heal();
+    await cluster.pass(20_000);
+    expect(await read()).toEqual([expected]);
+    await cluster.pass(RECEIPTS_GONE_MS);
+    expect(await read()).toEqual([expected]);
+  });
+});
+
+it('the ttl of a retried addition stays while removals have emptied its set', async () => {
+  const { cluster, call, retryElsewhere, heal, read } = await start();
+  await retryElsewhere(operation('set', add('tea'), { ttlMs: 20_000 }));
+  await call(operation('set', removal('tea')));
+  await heal();
+  await call(operation('set', add('milk')));
+  expect(await read()).toEqual(['["milk"]']);
+  await cluster.pass(20_000);
+  expect(await read()).toEqual([]);
+});
+
 describe('a duplicate entry', () => {
   it.each([
     ['set', add('tea'), operation('set', removal('tea'))],
