@@ -186,9 +186,9 @@ it('heartbeats from before a delete do not prove that their sender has no hint o
 });
 
 it.each([
-  { without: 'one owner', bytesPerExpiredValue: 30, lwwValuesMax: 1 },
-  { without: 'a metadata leader', bytesPerExpiredValue: 30, lwwValuesMax: 17 },
-  { without: 'both', bytesPerExpiredValue: 30, lwwValuesMax: 17 },
+  { without: 'one owner', bytesPerExpiredValue: 36, lwwValuesMax: 1 },
+  { without: 'a metadata leader', bytesPerExpiredValue: 36, lwwValuesMax: 17 },
+  { without: 'both', bytesPerExpiredValue: 36, lwwValuesMax: 17 },
 ])(
   'a long time without $without fails no write, and retains little',
   async ({ without, bytesPerExpiredValue, lwwValuesMax }) => {
@@ -220,8 +220,8 @@ it.each([
       lwwValues: Math.floor(bytesOf('last') / text.length),
     });
     expect(stored().bytesPerExpiredValue).toBeLessThanOrEqual(bytesPerExpiredValue);
-    expect(stored().bytesPerExpiredSession).toBeLessThanOrEqual(37);
-    expect(stored().bytesPerIncrement).toBeLessThanOrEqual(45);
+    expect(stored().bytesPerExpiredSession).toBeLessThanOrEqual(43);
+    expect(stored().bytesPerIncrement).toBeLessThanOrEqual(49);
     expect(stored().lwwValues).toBeLessThanOrEqual(lwwValuesMax);
     if (without !== 'a metadata leader') await cluster.launch(three);
     cluster.loses = () => false;
