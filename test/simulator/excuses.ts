@@ -15,7 +15,7 @@ export const EXCUSES = {
   'the retry read only its zone': 'With `local_quorum`, only the owners in the zone of the retry count',
   'a retry raced': "if a client's retry races its first attempt or another put",
   'an operation removed the expiry before the upgrade': 'an operation without a `ttl` still removes the expiry',
-  'an operation was applied twice before the upgrade': 'can bring back a removed element, or a removed counter as 0',
+  'an operation was applied twice before the upgrade': 'can still bring back a removed element',
   'the later attempt replaced other entries':
     'has the later timestamp, and has replaced additions that the other has not',
   'the attempt replaced a recent write without a read': 'It has replaced an addition of the previous 2 s',
