@@ -226,12 +226,8 @@ it.each([
     if (without !== 'a metadata leader') await cluster.launch(three);
     cluster.loses = () => false;
     await wait(outageMs / 2 + MINUTE_MS);
-    expect(stored()).toEqual({
-      bytesPerExpiredValue: 0,
-      bytesPerExpiredSession: 0,
-      bytesPerIncrement: 0,
-      lwwValues: 1,
-    });
+    expect(stored()).toMatchObject({ bytesPerExpiredValue: 0, bytesPerExpiredSession: 0, lwwValues: 1 });
+    expect(bytesOf('b'), 'a sum, and not one receipt').toBeLessThan(48);
     expect(await value()).toBe(keys.length);
   },
 );
