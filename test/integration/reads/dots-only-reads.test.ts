@@ -51,7 +51,8 @@ describe('a read of large values', () => {
   });
 
   it('fetches what the dots of another show to be newer, and writes it back whole', async () => {
-    const { context } = await write(owner(0), put(key, OLD, { w: 'all' }));
+    // A put without a context would leave a tombstone at the reader, which keeps its rank.
+    const { context } = await write(owner(0), put(key, OLD, { context: (await read(owner(0))).context, w: 'all' }));
     keepWritesFrom(owner(0), owner(2));
     await write(owner(1), put(key, NEW, { context, w: 1 }));
     mend();
