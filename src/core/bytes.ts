@@ -117,6 +117,21 @@ export class ByteWriter {
     return this.varint(bytes.length).raw(bytes);
   }
 
+  /** Begins a byte string whose length is not known yet. Returns what {@link endBytes} needs after its last byte. */
+  beginBytes(): number {
+    return this.u8(0).position;
+  }
+
+  endBytes(start: number): this {
+    const length = this.position - start;
+    const end = this.varint(length).position - 1;
+    const moved = end - start - length;
+    if (moved > 0) this.buffer.copyWithin(start + moved, start, start + length);
+    this.position = start - 1;
+    this.varint(length).position = end;
+    return this;
+  }
+
   /** Writes a byte string: each character stands for one byte. */
   latin1(text: string): this {
     return this.bytes(Buffer.from(text, 'latin1'));
@@ -246,7 +261,10 @@ export class ByteReader {
   }
 
   skipBytes(): void {
-    const length = this.varint();
+    this.skip(this.varint());
+  }
+
+  skip(length: number): void {
     if (length > this.remaining) throw new DecodeError('truncated');
     this.position += length;
   }

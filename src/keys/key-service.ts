@@ -202,6 +202,7 @@ export class KeyService implements KeyApi {
 
   private writeAllNow(requests: readonly WriteRequest[]): readonly Promise<WriteResult>[] {
     const results = requests.map((request) => this.writeNow(request, requests.length));
+    this.eventual.lanes.startAll();
     this.eventual.batched.store.sendAll();
     this.linearizable.forwards.sendAll();
     return results;

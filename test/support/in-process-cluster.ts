@@ -243,6 +243,13 @@ export class InProcessCluster {
     return promise;
   }
 
+  /** As {@link settle}, for a write whose first step must come before any time passes: its lane begins in a microtask. */
+  async settleWrite<T>(write: Promise<T>): Promise<T> {
+    write.catch(() => {});
+    await undefined;
+    return this.settle(write);
+  }
+
   /** Steps through each millisecond, because the condition may depend on the time or on real sockets. */
   until(condition: () => boolean, what: string, limitMs = WAIT_MS_MAX): Promise<void> {
     return this.stepUntil(condition, what, limitMs, 1);

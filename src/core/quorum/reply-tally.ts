@@ -58,6 +58,13 @@ export class ReplyTally<N, Reason = unknown> {
     this.outcome = this.evaluate();
   }
 
+  /** A tally with the same replies, which counts later ones on its own. */
+  copy(): ReplyTally<N, Reason> {
+    const copy = new ReplyTally<N, Reason>(NOBODY, NOBODY, 'queried');
+    Object.assign(copy, this, { states: [...this.states] });
+    return copy;
+  }
+
   markQueried(node: N): void {
     const index = this.indexOf(node);
     if (this.states[index] === 'unqueried') this.states[index] = 'queried';

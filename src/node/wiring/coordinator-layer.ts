@@ -1,5 +1,6 @@
 import type { TokenMac } from '../../core/contexts/context-token.ts';
 import { HedgeDelay } from '../../core/hedging/hedge-delay.ts';
+import type { NodeId } from '../../core/ids.ts';
 import { withPageKeys } from '../../core/pages/page-keys.ts';
 import { partitioner } from '../../core/ring/partitioner.ts';
 import { CallBatcher } from '../../platform/rpc/call-batcher.ts';
@@ -14,6 +15,7 @@ import { RequestLatencies } from '../../replication/coordinator/routing/request-
 import { RequestPlans } from '../../replication/coordinator/routing/request-plan.ts';
 import { SlowLog } from '../../replication/coordinator/slow-log.ts';
 import type { EventualDeps } from '../../replication/coordinator/write/eventual-writes.ts';
+import { clientLanes } from '../../replication/coordinator/write/eventual-writes.ts';
 import { storeHandler } from '../../replication/coordinator/write/store-handler.ts';
 import { STORE } from '../../replication/coordinator/write/store-message.ts';
 import { TouchedBuckets } from '../../replication/coordinator/write/touched-buckets.ts';
@@ -35,14 +37,15 @@ export function createCoordinatorLayer(base: NodeBase, replica: ReplicaLayer, ca
   const readRepairs = new ReadRepairs({ self, calls, clock, ingest });
   const { deps, distances } = createSharedDeps(base, replica, calls);
   const storing = { ...deps, fallback, summaries, readChannels: readChannels(deps, readRepairs) };
-  const eventual: EventualDeps = {
+  const writing = {
     ...storing,
     versions,
     writeChannels: writeChannels(storing),
-    isSuspect: (node) => deps.hedges.isSuspect(node, clock.monotonicMs()),
+    isSuspect: (node: NodeId) => deps.hedges.isSuspect(node, clock.monotonicMs()),
     touchedBuckets: new TouchedBuckets(base.membership),
     counts: { unchecked: 0, hedged: 0 },
   };
+  const eventual: EventualDeps = { ...writing, lanes: clientLanes(writing) };
   calls.serve(STORE, storeHandler(eventual));
   return { deps, ownerQueries: new OwnerQueries(deps), eventual, readRepairs, distances };
 }

@@ -76,3 +76,13 @@ export function readReply(replies: ByteReader): ByteReader | PeerError {
   if (length === REJECTED) return readError(new ByteReader(replies.bytes()));
   return length === REPLIED ? NOTHING : new ByteReader(replies.raw(length - REPLIED));
 }
+
+/** The next `count` replies of a batch, for {@link readReply}. Errors: DecodeError. */
+export function nextReplies(replies: ByteReader, count: number): ByteReader {
+  const start = replies.position;
+  for (let left = count; left > 0; left--) {
+    const length = replies.varint();
+    replies.skip(length === REJECTED ? replies.varint() : length - REPLIED);
+  }
+  return new ByteReader(replies.source.subarray(start, replies.position));
+}

@@ -1,7 +1,9 @@
 import { ByteReader, ByteWriter, DecodeError } from '../../core/bytes.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
-import { readReply } from './batch-handler.ts';
+import { memoized } from '../../core/memoized.ts';
+import { EndOfStep } from '../scheduling/end-of-step.ts';
+import { nextReplies, readReply } from './batch-handler.ts';
 import type { CallDone, CallOutcome, Calls } from './calls.ts';
 import type { Method } from './method.ts';
 
@@ -18,7 +20,7 @@ const BYTES_MAX = 256 * 1024;
 export class CallBatcher {
   private readonly batches = new Map<NodeId, Batch>();
   private readonly batchMethod: Method;
-  private isDue = false;
+  private readonly sending = new EndOfStep(() => this.sendAll());
 
   constructor(
     private readonly calls: Pick<Calls, 'call'>,
@@ -29,63 +31,84 @@ export class CallBatcher {
   }
 
   isBatchingFor(to: NodeId): boolean {
-    return (this.batches.get(to)?.callbacks.length ?? 0) > 0;
+    return (this.batches.get(to)?.count ?? 0) > 0;
   }
 
   call(to: NodeId, body: Uint8Array, timeoutMs: number, done: CallDone): void {
-    let batch = this.batches.get(to);
-    if (batch === undefined) {
-      batch = new Batch();
-      this.batches.set(to, batch);
-    }
-    if (!batch.fits(body, timeoutMs)) this.send(to, batch);
-    if (body.length > BYTES_MAX) return this.callAlone(to, body, timeoutMs, done);
-    batch.add(body, timeoutMs, done);
-    if (this.isDue) return;
-    this.isDue = true;
-    queueMicrotask(this.flush);
+    const batch = this.batchWithRoom(to, body, 1, timeoutMs);
+    if (body.length > BYTES_MAX) this.callAlone(to, body, timeoutMs, done);
+    else batch.add(body, 1, timeoutMs, done);
   }
 
-  callAlone(to: NodeId, body: Uint8Array, timeoutMs: number, done: CallDone): void {
-    this.calls.call(to, this.method, body, timeoutMs, done);
+  /**
+   * As {@link call}, for `count` requests that are length-prefixed already, and stay together. `done` gets all their
+   * replies, for `readReply`. `count` must be at least 2.
+   */
+  callAll(to: NodeId, bodies: Uint8Array, count: number, timeoutMs: number, done: CallDone): void {
+    const batch = this.batchWithRoom(to, bodies, count, timeoutMs);
+    if (2 * count > REQUESTS_MAX && batch.count === 0) this.callAlone(to, bodies, timeoutMs, done, count);
+    else batch.add(bodies, count, timeoutMs, done);
+  }
+
+  private batchWithRoom(to: NodeId, body: Uint8Array, count: number, timeoutMs: number): Batch {
+    const batch = memoized(this.batches, to, newBatch);
+    if (!batch.fits(body, count, timeoutMs)) this.send(to, batch);
+    this.sending.request();
+    return batch;
+  }
+
+  callAlone(to: NodeId, body: Uint8Array, timeoutMs: number, done: CallDone, count = 1): void {
+    this.calls.call(to, count === 1 ? this.method : this.batchMethod, body, timeoutMs, done);
   }
 
   sendAll(): void {
     for (const [to, batch] of this.batches) this.send(to, batch);
   }
 
-  private readonly flush = (): void => {
-    this.isDue = false;
-    this.sendAll();
-  };
-
   private send(to: NodeId, batch: Batch): void {
-    const { callbacks, timeoutMs } = batch;
-    const [first] = callbacks;
+    const { callers, timeoutMs } = batch;
+    const [first] = callers;
     if (first === undefined) return;
-    if (callbacks.length === 1) this.callAlone(to, batch.only(), timeoutMs, first);
-    else this.calls.call(to, this.batchMethod, batch.all(), timeoutMs, (outcome) => completeEach(callbacks, outcome));
+    if (batch.count === 1) this.callAlone(to, batch.only(), timeoutMs, first.done);
+    else {
+      const done: CallDone = callers.length === 1 ? first.done : (outcome) => completeEach(callers, outcome);
+      this.calls.call(to, this.batchMethod, batch.all(), timeoutMs, done);
+    }
     batch.restart();
   }
 }
 
+/** Only requests with similar timeouts share a message, so that none waits much longer than it should. */
+export const areSimilarTimeouts = (ms: number, otherMs: number): boolean => Math.abs(otherMs - ms) <= 1 + ms / 100;
+
+/** Waits for the replies to `count` requests of a message. */
+interface Caller {
+  readonly count: number;
+  readonly done: CallDone;
+}
+
+const newBatch = (): Batch => new Batch();
+
 class Batch {
-  callbacks: CallDone[] = [];
+  callers: Caller[] = [];
+  count = 0;
   timeoutMs = 0;
   private firstBytes = 0;
   private readonly out = new ByteWriter();
 
-  /** Only requests with similar timeouts share a message, so that none waits much longer than it should. */
-  fits(body: Uint8Array, timeoutMs: number): boolean {
-    if (this.callbacks.length === 0) return true;
-    const isSameTimeout = Math.abs(timeoutMs - this.timeoutMs) <= 1 + this.timeoutMs / 100;
-    return isSameTimeout && this.callbacks.length < REQUESTS_MAX && this.out.length + body.length <= BYTES_MAX;
+  fits(body: Uint8Array, count: number, timeoutMs: number): boolean {
+    if (this.count === 0) return true;
+    const hasRoom = this.count + count <= REQUESTS_MAX && this.out.length + body.length <= BYTES_MAX;
+    return hasRoom && areSimilarTimeouts(this.timeoutMs, timeoutMs);
   }
 
-  add(body: Uint8Array, timeoutMs: number, done: CallDone): void {
-    this.out.bytes(body);
-    if (this.callbacks.length === 0) this.firstBytes = body.length;
-    this.callbacks.push(done);
+  /** Several requests are length-prefixed already. */
+  add(body: Uint8Array, count: number, timeoutMs: number, done: CallDone): void {
+    if (count === 1) this.out.bytes(body);
+    else this.out.raw(body);
+    if (this.count === 0) this.firstBytes = body.length;
+    this.callers.push({ count, done });
+    this.count += count;
     this.timeoutMs = Math.max(this.timeoutMs, timeoutMs);
   }
 
@@ -98,7 +121,8 @@ class Batch {
   }
 
   restart(): void {
-    this.callbacks = [];
+    this.callers = [];
+    this.count = 0;
     this.timeoutMs = 0;
     this.out.reset();
   }
@@ -106,15 +130,14 @@ class Batch {
 
 const UNREADABLE: CallOutcome = { kind: 'failed', reason: 'disconnected' };
 
-function completeEach(callbacks: readonly CallDone[], outcome: CallOutcome): void {
-  if (outcome.kind !== 'reply') for (const done of callbacks) done(outcome);
-  else for (const done of callbacks) done(nextOutcome(outcome.body));
+function completeEach(callers: readonly Caller[], outcome: CallOutcome): void {
+  for (const { count, done } of callers) done(outcome.kind === 'reply' ? nextOutcome(outcome.body, count) : outcome);
 }
 
 /** If its reply is unreadable, the peer may have done the work. */
-function nextOutcome(replies: ByteReader): CallOutcome {
+export function nextOutcome(replies: ByteReader, count = 1): CallOutcome {
   try {
-    const reply = readReply(replies);
+    const reply = count === 1 ? readReply(replies) : nextReplies(replies, count);
     return reply instanceof ByteReader ? { kind: 'reply', body: reply } : { kind: 'refused', ...reply };
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;

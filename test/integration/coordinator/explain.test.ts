@@ -16,7 +16,7 @@ describe('an explanation', () => {
   const owner = (place: number): string => api('n1').ringOf('b', key).owners[place] ?? '';
   const read = async (node: string, more: Partial<GetRequest> = {}): Promise<ReadExplanation | undefined> =>
     (await cluster.settle(api(node).keys.get(get(key, { explain: true, ...more })))).explanation;
-  const write = (node: string, request: WriteRequest) => cluster.settle(api(node).keys.write(request));
+  const write = (node: string, request: WriteRequest) => cluster.settleWrite(api(node).keys.write(request));
   const explained = (request: WriteRequest): WriteRequest => ({ ...request, explain: true });
   const loseTo = (method: number, ...nodes: string[]): void => {
     cluster.loses = (_, to, message) => nodes.includes(to) && requestMethod(message) === method;

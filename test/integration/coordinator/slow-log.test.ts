@@ -111,7 +111,7 @@ describe('the slow request log', () => {
   it('explains a write, including one that found no coordinator at first', async () => {
     const { context } = await cluster.settle(api(stranger).keys.get(get(key)));
     const write = (more: Partial<WriteRequest> = {}) =>
-      cluster.settle(api(stranger).keys.write(put(key, 'v', { w: 'all', context, ...more })));
+      cluster.settleWrite(api(stranger).keys.write(put(key, 'v', { w: 'all', context, ...more })));
     const late = delay(owners[2] ?? '', 100);
     const { explanation } = await write({ explain: true });
     await late;

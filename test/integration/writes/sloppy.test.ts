@@ -12,7 +12,7 @@ let owners: readonly string[];
 let fallbacks: readonly string[];
 const api = (node: string) => cluster.node(node).api;
 const write = (node: string, more: Partial<WriteRequest> = {}, value = 'v'): Promise<WriteResult> =>
-  cluster.settle(api(node).keys.write(put(KEY, value, more)));
+  cluster.settleWrite(api(node).keys.write(put(KEY, value, more)));
 const read = (node: string, more = {}): Promise<GetResult> => cluster.settle(api(node).keys.get(get(KEY, more)));
 const owner = (index: number): string => owners[index] ?? '';
 const fallback = (index: number): string => fallbacks[index] ?? '';

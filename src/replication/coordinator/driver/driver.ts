@@ -1,16 +1,15 @@
-import { ByteWriter, DecodeError } from '../../../core/bytes.ts';
+import { ByteWriter } from '../../../core/bytes.ts';
 import type { NodeId } from '../../../core/ids.ts';
 import { InvariantViolation, invariant } from '../../../core/invariant.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { Clock } from '../../../platform/contracts/ports.ts';
-import type { CallOutcome } from '../../../platform/rpc/calls.ts';
-import { mayHaveBegun, Rejection } from '../../../platform/rpc/transport/rejection.ts';
 import type { GetRequest, WriteRequest } from '../api.ts';
 import type { ReadExplanation, WriteExplanation } from '../explanation.ts';
 import type { SlowLog } from '../slow-log.ts';
-import type { Channel, Channels, LocalChannel, LocalListener } from './channel.ts';
+import type { Channels } from './channel.ts';
+import { type Exchange, type ExchangeListener, OpenExchange } from './exchange.ts';
 import type { HedgePermit, Hedges } from './hedges.ts';
-import type { Effect, Failed, Failure, Machine, Replied, RequestEvent } from './machine.ts';
+import type { Effect, Failure, LaneMachine, Machine, Replied, RequestEvent } from './machine.ts';
 import type { RequestUnit, RequestUnits, UnitMember } from './request-units.ts';
 
 export interface DriverDeps {
@@ -23,21 +22,19 @@ export interface DriverDeps {
 
 type Explanation = ReadExplanation | WriteExplanation;
 
-/** A message of a request, and what has become of it. Times count from the start of the request. */
-export interface Exchange<Message, Reply> {
-  readonly to: NodeId;
-  readonly message: Message;
-  readonly sentMs: number;
-  /** Undefined while the node is silent. */
-  outcome: Replied<Message, Reply> | Failed<Message> | undefined;
-}
-
-export interface DrivenRequest<Message, Reply, Result, Explained extends Explanation = never> {
+/** A machine, with what it needs to run. */
+export interface Run<Message, Reply, Result> {
   readonly machine: Machine<Message, Reply, Result>;
   readonly channels: Channels<Message, Reply>;
   readonly timeoutMs: number;
+  /** From when the timeout counts, on the monotonic clock. Default: now. */
+  readonly startedMs?: number;
   /** How many requests share its messages, which then take longer. */
   readonly batchSize?: number;
+}
+
+/** Waits for the end of a machine. */
+export interface Caller<Message, Reply, Result, Explained extends Explanation = never> {
   /** The client's request, for the slow log and `explain=true`. Undefined if the machine serves a part of one. */
   readonly request?: GetRequest | WriteRequest;
   /** Called only if the request was slow, or has asked for it. */
@@ -48,12 +45,24 @@ export interface DrivenRequest<Message, Reply, Result, Explained extends Explana
   failed(error: unknown, startedMs: number): void;
 }
 
+export type DrivenRequest<Message, Reply, Result, Explained extends Explanation = never> = Run<Message, Reply, Result> &
+  Caller<Message, Reply, Result, Explained>;
+
 /** Runs a request's machine until the request has ended, and all its messages have an outcome. */
 export function drive<Message, Reply, Result, Explained extends Explanation = never>(
   deps: DriverDeps,
   driven: DrivenRequest<Message, Reply, Result, Explained>,
 ): void {
-  new Driver(deps, driven).dispatch(START);
+  new Driver(deps, driven, driven.machine, [driven]).dispatch(START);
+}
+
+/** As {@link drive}, for the machine of a lane. A request that leaves the lane keeps its deadline and its timer. */
+export function driveLane<Message, Reply, Result, Member, Explained extends Explanation = never>(
+  deps: DriverDeps,
+  run: Run<Message, Reply, Result> & { readonly machine: LaneMachine<Message, Reply, Result, Member> },
+  members: readonly (Member & Caller<Message, Reply, Result, Explained>)[],
+): void {
+  new Driver(deps, run, run.machine, members).dispatch(START);
 }
 
 const START = { kind: 'start' } as const;
@@ -71,17 +80,20 @@ const encoded = new ByteWriter();
  * Owns all that a machine must not touch: its timer, its messages, and the record of both.
  *
  * 1. The machine gets one event at a time. The next one waits until all effects of the last were carried out.
- * 2. `done` or `failed` is called once, at the latest at the deadline. No timer is left after that.
+ * 2. `done` or `failed` is called once for each caller, at the latest at the deadline. No timer is left after that.
  * 3. An error that is not a `StoreError` is a bug. It fails the request, and the machine gets no more events.
+ * 4. Before the machine of a lane gets a reply, each request for which that is unusual leaves with a driver of its own.
  */
-class Driver<Message, Reply, Result, Explained extends Explanation> implements UnitMember {
+class Driver<Message, Reply, Result, Explained extends Explanation>
+  implements UnitMember, ExchangeListener<Message, Reply>
+{
   /** When the machine's timer is due, or else the deadline. */
   dueMs: number;
   private readonly startedMs: number;
   /** The last reading of the clock. */
   private nowMs: number;
   private state: 'running' | 'ended' | 'aborted' = 'running';
-  private readonly exchanges: OpenExchange<Message, Reply>[] = [];
+  private exchanges: OpenExchange<Message, Reply>[] = [];
   /** Events that came while effects were carried out, such as this node's own replies. Undefined between events. */
   private queued: readonly RequestEvent<Message, Reply>[] | undefined;
   /** A request that ends in its first step joins none. */
@@ -95,21 +107,25 @@ class Driver<Message, Reply, Result, Explained extends Explanation> implements U
 
   constructor(
     private readonly deps: DriverDeps,
-    private readonly driven: DrivenRequest<Message, Reply, Result, Explained>,
+    private readonly run: Omit<Run<Message, Reply, Result>, 'machine'>,
+    private machine: Machine<Message, Reply, Result>,
+    private callers: readonly Caller<Message, Reply, Result, Explained>[],
+    startedMs = run.startedMs ?? deps.clock.monotonicMs(),
   ) {
-    this.startedMs = deps.clock.monotonicMs();
-    this.nowMs = this.startedMs;
+    this.startedMs = startedMs;
+    this.nowMs = startedMs;
     this.dueMs = this.deadlineMs;
   }
 
-  dispatch(first: RequestEvent<Message, Reply>): void {
+  dispatch(first: RequestEvent<Message, Reply>, later: readonly RequestEvent<Message, Reply>[] = NONE): void {
     if (this.queued !== undefined) {
       this.queued = [...this.queued, first];
       return;
     }
-    this.queued = NONE;
+    this.queued = later;
     try {
       for (let next = 0, event: typeof first | undefined = first; event !== undefined; event = this.queued[next++]) {
+        if (event.kind === 'reply' && this.callers.length > 1) this.divide(event, this.queued.slice(next));
         // A call gets all the time that its request has left. If the call has timed out, so has the request.
         if (event.kind === 'failure' && event.cause === 'timeout' && this.state === 'running') this.step(DEADLINE);
         if (this.state !== 'aborted') this.step(event);
@@ -122,23 +138,50 @@ class Driver<Message, Reply, Result, Explained extends Explanation> implements U
     if (this.state === 'running') this.setTimer();
   }
 
+  /** `later`: the events that wait behind the reply. */
+  private divide(event: Replied<Message, Reply>, later: readonly RequestEvent<Message, Reply>[]): void {
+    const { callers } = this;
+    const machine = this.machine as LaneMachine<Message, Reply, Result, (typeof callers)[number]>;
+    const leaving = callers.filter((caller) => !machine.isUsual(event.reply, caller));
+    if (leaving.length === 0) return;
+    const usual = callers.filter((caller) => machine.isUsual(event.reply, caller));
+    this.callers = usual.length > 0 ? usual : leaving.splice(-1);
+    this.machine = machine.copyFor(this.callers);
+    for (const caller of leaving) this.copyFor(machine.copyFor([caller]), caller).dispatch(event, later);
+  }
+
+  private copyFor(machine: Machine<Message, Reply, Result>, caller: Caller<Message, Reply, Result, Explained>) {
+    const copy = new Driver(this.deps, this.run, machine, [caller], this.startedMs);
+    copy.exchanges = this.exchanges.map((one) => (one.outcome === undefined ? one.follower(copy) : one));
+    copy.state = this.state;
+    copy.nowMs = this.nowMs;
+    copy.dueMs = this.dueMs;
+    copy.deferralMs = this.deferralMs;
+    copy.isCostly = this.isCostly;
+    return copy;
+  }
+
   /** A broken invariant stops the process, and so does a bug that has no request left to fail. */
   abort(error: unknown): void {
     if (error instanceof InvariantViolation || this.state !== 'running') throw error;
     this.stop('aborted');
-    this.driven.failed(error, this.startedMs);
+    for (const caller of this.callers) caller.failed(error, this.startedMs);
   }
 
   replied(exchange: OpenExchange<Message, Reply>, reply: Reply): void {
-    const { to: from, message, channel } = exchange;
-    const nowMs = this.readClock();
-    const ms = this.elapsedMs;
+    const { to: from, message } = exchange;
+    this.readClock();
+    if (!exchange.isFollower) this.measure(exchange);
+    exchange.outcome = { kind: 'reply', from, message, reply, ms: this.elapsedMs };
+    this.dispatch(exchange.outcome);
+  }
+
+  private measure({ to: from, message, channel, sentMs }: OpenExchange<Message, Reply>): void {
+    const { nowMs, elapsedMs: ms } = this;
     // The replies of a slow node would raise the hedge delay until that node is no longer hedged.
     const isTypical = channel.hedge !== undefined && from !== this.deps.self && !this.deps.hedges.isSlow(from, nowMs);
-    if (isTypical) channel.hedge?.record(ms - exchange.sentMs);
-    channel.measured?.(message, ms - exchange.sentMs, nowMs, from);
-    exchange.outcome = { kind: 'reply', from, message, reply, ms };
-    this.dispatch(exchange.outcome);
+    if (isTypical) channel.hedge?.record(ms - sentMs);
+    channel.measured?.(message, ms - sentMs, nowMs, from);
   }
 
   failed(exchange: OpenExchange<Message, Reply>, failure: Failure): void {
@@ -149,7 +192,7 @@ class Driver<Message, Reply, Result, Explained extends Explanation> implements U
 
   private step(event: RequestEvent<Message, Reply>): void {
     let previous: Effect<Message, Result> | undefined;
-    for (const effect of this.driven.machine.step(event)) {
+    for (const effect of this.machine.step(event)) {
       if (this.state === 'aborted') return;
       this.carryOut(effect, previous);
       previous = effect;
@@ -165,7 +208,7 @@ class Driver<Message, Reply, Result, Explained extends Explanation> implements U
         return this.send(effect.to, effect.message, isEncoded && previous.to !== this.deps.self);
       }
       case 'hedge': {
-        const { hedge } = this.driven.channels(effect.message);
+        const { hedge } = this.run.channels(effect.message);
         invariant(hedge !== undefined, 'only messages with a hedge delay are hedged');
         const delayMs = hedge.delayMs * 2 ** Math.min(effect.earlier, HEDGE_DOUBLINGS_MAX);
         this.wakeIn(effect.needsNoPermit === true ? Math.max(delayMs, this.batchMs) : delayMs);
@@ -185,10 +228,10 @@ class Driver<Message, Reply, Result, Explained extends Explanation> implements U
   }
 
   private send(to: NodeId, message: Message, isEncoded: boolean): void {
-    const channel = this.driven.channels(message);
+    const channel = this.run.channels(message);
     // The process may have been paused since the event, which must not prolong the deadline (rule no-late-writes).
     const exchange = new OpenExchange(this, channel, to, message, this.readClock() - this.startedMs);
-    const leftMs = this.driven.timeoutMs - exchange.sentMs;
+    const leftMs = this.run.timeoutMs - exchange.sentMs;
     this.exchanges.push(exchange);
     if (to === this.deps.self) return exchange.handleLocally(leftMs);
     invariant('call' in channel, 'a local message is sent to this node');
@@ -221,7 +264,7 @@ class Driver<Message, Reply, Result, Explained extends Explanation> implements U
     const silent = this.exchanges.filter(
       ({ outcome, channel }) => outcome === undefined && channel.hedge !== undefined,
     );
-    const leastMs = this.isCostly ? this.driven.timeoutMs / 2 : this.batchMs;
+    const leastMs = this.isCostly ? this.run.timeoutMs / 2 : this.batchMs;
     const awaited = silent.map(({ to, sentMs, channel }) => ({
       node: to,
       sinceMs: this.startedMs + sentMs,
@@ -237,45 +280,46 @@ class Driver<Message, Reply, Result, Explained extends Explanation> implements U
   }
 
   private respond(result: Result): void {
-    const explanation = this.end(result);
-    try {
-      this.driven.done(result, explanation);
-    } catch (error) {
-      // A value that cannot be decoded must fail this request, not the handling of the last reply.
-      if (error instanceof InvariantViolation) throw error;
-      this.driven.failed(error, this.startedMs);
-    }
+    const explanations = this.end(result);
+    this.callers.forEach((caller, index) => {
+      try {
+        caller.done(result, explanations?.[index]);
+      } catch (error) {
+        // A value that cannot be decoded must fail this request, not the handling of the last reply.
+        if (error instanceof InvariantViolation) throw error;
+        caller.failed(error, this.startedMs);
+      }
+    });
   }
 
   private fail(error: StoreError): void {
     const { code, message, details } = error;
-    const explain = this.end(error);
-    this.driven.failed(
-      explain ? new StoreError(code, message, { ...details, explain }, { cause: error }) : error,
-      this.startedMs,
-    );
+    const explanations = this.end(error);
+    this.callers.forEach((caller, index) => {
+      const explain = explanations?.[index];
+      const explained = explain ? new StoreError(code, message, { ...details, explain }, { cause: error }) : error;
+      caller.failed(explained, this.startedMs);
+    });
   }
 
-  /** Returns the explanation, if the client has asked for one. */
-  private end(outcome: Result | StoreError): Explained | undefined {
+  /** Returns the explanation for each caller, if a client has asked for one. */
+  private end(outcome: Result | StoreError): readonly (Explained | undefined)[] | undefined {
     invariant(this.state === 'running', 'a request ends once');
-    const explanation = this.report(outcome);
+    const { callers, exchanges } = this;
+    if (this.deps.slowLog.isSlow(this.elapsedMs, this.nowMs))
+      for (const caller of callers) this.logSlow(caller, outcome);
+    const explanations = callers.some(wantsExplanation)
+      ? callers.map((caller) => (wantsExplanation(caller) ? caller.explain?.(exchanges, outcome) : undefined))
+      : undefined;
     this.stop('ended');
-    return explanation;
+    return explanations;
   }
 
-  private report(outcome: Result | StoreError): Explained | undefined {
-    const { request } = this.driven;
-    if (request === undefined) return undefined;
-    const { nowMs, elapsedMs: tookMs } = this;
-    if (this.deps.slowLog.isSlow(tookMs, nowMs)) this.logSlow(request, tookMs, outcome);
-    return request.explain === true ? this.driven.explain?.(this.exchanges, outcome) : undefined;
-  }
-
-  private logSlow(request: GetRequest | WriteRequest, tookMs: number, outcome: Result | StoreError): void {
-    const { driven, exchanges } = this;
+  private logSlow(caller: Caller<Message, Reply, Result, Explained>, outcome: Result | StoreError): void {
+    if (caller.request === undefined) return;
+    const { exchanges } = this;
     const code = outcome instanceof StoreError ? outcome.code : undefined;
-    this.deps.slowLog.write(request, tookMs, code, () => driven.explain?.(exchanges, outcome));
+    this.deps.slowLog.write(caller.request, this.elapsedMs, code, () => caller.explain?.(exchanges, outcome));
   }
 
   private stop(state: 'ended' | 'aborted'): void {
@@ -292,7 +336,7 @@ class Driver<Message, Reply, Result, Explained extends Explanation> implements U
   }
 
   private get batchMs(): number {
-    const { batchSize = 0, timeoutMs } = this.driven;
+    const { batchSize = 0, timeoutMs } = this.run;
     return Math.min(timeoutMs / 2, batchSize * BATCH_ITEM_MS);
   }
 
@@ -301,7 +345,7 @@ class Driver<Message, Reply, Result, Explained extends Explanation> implements U
   }
 
   private get deadlineMs(): number {
-    return this.startedMs + this.driven.timeoutMs;
+    return this.startedMs + this.run.timeoutMs;
   }
 
   private readClock(): number {
@@ -310,79 +354,8 @@ class Driver<Message, Reply, Result, Explained extends Explanation> implements U
   }
 }
 
+const wantsExplanation = ({ request }: Pick<Caller<never, never, never>, 'request'>): boolean =>
+  request?.explain === true;
+
 const CANCELLED: Failure = { reason: 'cancelled', code: undefined, mayHaveBegun: false, error: undefined };
 const ABANDONED: Failure = { reason: 'suspect', code: undefined, mayHaveBegun: true, error: undefined };
-const UNDECODABLE: Failure = { reason: 'malformed answer', code: undefined, mayHaveBegun: true, error: undefined };
-
-const NO_DRIVER = { replied() {}, failed() {}, abort() {} };
-
-function failureOf(outcome: Exclude<CallOutcome, { kind: 'reply' }>): Failure {
-  const isRefused = outcome.kind === 'refused';
-  return {
-    reason: isRefused ? outcome.message : outcome.reason,
-    code: isRefused ? outcome.code : undefined,
-    cause: isRefused ? outcome.subcode : outcome.reason,
-    mayHaveBegun: mayHaveBegun(outcome),
-    error: undefined,
-  };
-}
-
-/** Turns what a channel reports of one message into its outcome. */
-class OpenExchange<Message, Reply> implements Exchange<Message, Reply>, LocalListener<Reply> {
-  outcome: Exchange<Message, Reply>['outcome'];
-  cancel: (() => boolean) | undefined;
-
-  constructor(
-    private driver: Pick<Driver<Message, Reply, unknown, never>, 'replied' | 'failed' | 'abort'>,
-    readonly channel: Channel<Message, Reply> | LocalChannel<Message, Reply>,
-    readonly to: NodeId,
-    readonly message: Message,
-    readonly sentMs: number,
-  ) {}
-
-  handleLocally(timeoutMs: number): void {
-    try {
-      this.channel.local(this.message, timeoutMs, this);
-    } catch (error) {
-      if (this.outcome !== undefined) throw error;
-      this.failed(error);
-    }
-  }
-
-  /** Ignores the outcome of the call, which then no longer keeps the request in memory. */
-  abandon(): void {
-    this.driver = NO_DRIVER;
-  }
-
-  onOutcome(channel: Channel<Message, Reply>, outcome: CallOutcome): void {
-    if (this.driver === NO_DRIVER) return;
-    if (outcome.kind !== 'reply') return this.driver.failed(this, failureOf(outcome));
-    let reply: Reply;
-    try {
-      reply = channel.decode(outcome.body, this.message, this.to);
-    } catch (error) {
-      return this.failed(error);
-    }
-    this.done(reply);
-  }
-
-  done(reply: Reply): void {
-    this.driver.replied(this, reply);
-  }
-
-  failed(error: unknown): void {
-    if (error instanceof DecodeError) return this.driver.failed(this, UNDECODABLE);
-    if (!(error instanceof StoreError)) return this.driver.abort(error);
-    this.driver.failed(this, {
-      reason: error.message,
-      code: error.code,
-      cause: error instanceof Rejection ? error.subcode : undefined,
-      mayHaveBegun: error.details.outcome !== 'not_applied',
-      error: error instanceof Rejection ? undefined : error,
-    });
-  }
-
-  cancelAtEnd(cancel: () => boolean): void {
-    this.cancel = cancel;
-  }
-}

@@ -13,6 +13,17 @@ export interface Machine<Message, Reply, Result> {
 }
 
 /**
+ * One machine for a *lane*: requests to the same nodes, to which the same has happened so far. It does for each of its
+ * members what a machine of its own would, with one message for all. Only a lane of one member gets unusual replies.
+ */
+export interface LaneMachine<Message, Reply, Result, Member> extends Machine<Message, Reply, Result> {
+  /** Whether the member's part of the reply leads to the same step as every other usual one. */
+  isUsual(reply: Reply, member: Member): boolean;
+  /** A machine in the same state for some of the members. It shares nothing that either of them changes. */
+  copyFor(members: readonly Member[]): LaneMachine<Message, Reply, Result, Member>;
+}
+
+/**
  * 1. `start` comes first.
  * 2. Each message gets one `reply` or one `failure`, even after the request has ended.
  * 3. `timer` and `deadline` come only until then, and the machine must end the request at its `deadline`.

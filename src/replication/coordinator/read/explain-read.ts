@@ -2,7 +2,7 @@ import type { Container } from '../../../core/causality/container.ts';
 import { formatDot } from '../../../core/causality/dot.ts';
 import { omittedDot } from '../../../core/causality/partial-container.ts';
 import { requiredBy } from '../../../core/quorum/quorum-spec.ts';
-import type { Exchange } from '../driver/driver.ts';
+import type { Exchange } from '../driver/exchange.ts';
 import { type AskedReplica, type ReadExplanation, roundedMs, type WriteBackStep } from '../explanation.ts';
 import { isOwner } from '../routing/request-plan.ts';
 import type { PlannedRead, ReadMessage, ReadReply } from './read-messages.ts';

@@ -3,7 +3,7 @@ import { addDots, type DotSet, EMPTY_DOTS, subtract, union } from '../../../core
 import type { HintedWrites } from '../../../core/causality/hinted-writes.ts';
 import type { NodeId } from '../../../core/ids.ts';
 import type { Replicas } from '../../replica/replicas.ts';
-import type { CopyMessage } from './write-messages.ts';
+import type { HintRequest, ReplicateRequest } from '../../replica/writes/replicated-write.ts';
 
 const RECEIVERS_MAX = 1024;
 
@@ -21,9 +21,13 @@ export class DeltaRelay {
   constructor(private readonly replicas: Pick<Replicas, 'of' | 'deltasOf'>) {}
 
   /** The lacking deltas, with that of the message. Undefined if the node needs the whole value, as after one attempt. */
-  deltasFor(node: NodeId, message: CopyMessage, lacking: DotSet | undefined): HintedWrites | undefined {
-    const { request, isCatchUp } = message;
-    const name = `${node} ${message.kind === 'hint' ? message.request.target : ''} ${request.key}`;
+  deltasFor(
+    node: NodeId,
+    request: ReplicateRequest | HintRequest,
+    isCatchUp: boolean,
+    lacking: DotSet | undefined,
+  ): HintedWrites | undefined {
+    const name = `${node} ${'target' in request ? request.target : ''} ${request.key}`;
     const sent = this.sent.get(name) ?? EMPTY_DOTS;
     this.sent.delete(name);
     if (isCatchUp || lacking === undefined) return undefined;

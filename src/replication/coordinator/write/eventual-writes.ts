@@ -19,25 +19,37 @@ import type { AttemptKind, WriteToStore } from '../../replica/writes/client-writ
 import type { NewVersions } from '../../replica/writes/new-versions.ts';
 import { type WriteRequest, type WriteResult, withReadFallbacks } from '../api.ts';
 import { localZone, ttlMsOf } from '../coordinator-deps.ts';
-import { type DrivenRequest, drive, type Exchange } from '../driver/driver.ts';
+import { type Caller, driveLane } from '../driver/driver.ts';
+import type { Exchange } from '../driver/exchange.ts';
 import type { WriteExplanation } from '../explanation.ts';
 import { requireClientView } from '../outdated-view.ts';
 import type { ReadDeps } from '../read/eventual-reads.ts';
 import type { Recovery, WriteTimes } from '../restartable-request.ts';
 import { requireQuorum } from '../routing/request-plan.ts';
 import { visibleSiblings } from '../visible-siblings.ts';
+import { firstOf } from './by-place.ts';
 import { explainWrite } from './explain-write.ts';
+import { LaneWrite } from './lane-write.ts';
+import { type Entrant, Lanes } from './lanes.ts';
 import { rankOf } from './read-before-write.ts';
 import { readLevelOf } from './read-level.ts';
 import type { StoreDeps } from './store-here.ts';
 import type { TouchedBuckets } from './touched-buckets.ts';
 import { WriteMachine } from './write-machine.ts';
-import type { AppliedWrite, WriteChannels, WriteMessage, WriteReply, WriteTask } from './write-messages.ts';
+import type {
+  AppliedWrite,
+  AppliedWrites,
+  WriteChannels,
+  WriteMessage,
+  WriteReplies,
+  WriteTask,
+} from './write-messages.ts';
 import { mayEndAtMinority, policyOf } from './write-policy.ts';
 
 export interface EventualDeps extends ReadDeps, StoreDeps {
   readonly versions: Pick<NewVersions, 'receiptFor'>;
   readonly writeChannels: WriteChannels;
+  readonly lanes: Lanes<ClientWrite>;
   readonly isSuspect: (node: NodeId) => boolean;
   readonly counts: WriteCounts;
   readonly touchedBuckets: TouchedBuckets;
@@ -77,19 +89,20 @@ function runLwwWrite(
   request: WriteRequest,
   task: WriteTask,
   recovery?: Recovery<WriteResult>,
+  wholeMs = request.timeoutMs,
 ): Promise<WriteResult> {
   const { clock } = deps;
   const endMs = clock.monotonicMs() + request.timeoutMs;
   return runWrite(deps, request, task).catch(async (error: unknown) => {
     const isFull =
       error instanceof StoreError && error.code === 'sibling-limit' && error.details.outcome === 'not_applied';
-    if (!isFull) return recovery?.recover(error, endMs - task.timeoutMs) ?? Promise.reject(error);
+    if (!isFull) return recovery?.recover(error, endMs - wholeMs) ?? Promise.reject(error);
     // The pauses grow with the time waited, since there may be no leader.
     const leftMs = endMs - clock.monotonicMs();
-    await sleep(clock, Math.max(0, Math.min(leftMs, Math.max(LWW_RETRY_MS_MIN, (task.timeoutMs - leftMs) / 4))));
+    await sleep(clock, Math.max(0, Math.min(leftMs, Math.max(LWW_RETRY_MS_MIN, (wholeMs - leftMs) / 4))));
     const timeoutMs = Math.floor(endMs - clock.monotonicMs());
     if (timeoutMs < LWW_RETRY_MS_MIN) throw error;
-    return runLwwWrite(deps, { ...request, timeoutMs }, { ...task, isBatched: false, batchSize: 0 }, recovery);
+    return runLwwWrite(deps, { ...request, timeoutMs }, { ...task, batchSize: 0 }, recovery, wholeMs);
   });
 }
 
@@ -99,42 +112,59 @@ export function runWrite(
   task: WriteTask,
   recovery?: Recovery<WriteResult>,
 ): Promise<WriteResult> {
-  return new Promise((resolve, reject) => drive(deps, new DrivenWrite(deps, request, task, recovery, resolve, reject)));
+  return new Promise((resolve, reject) =>
+    deps.lanes.add(new ClientWrite(deps, request, task, recovery, resolve, reject)),
+  );
 }
 
-/** What the driver needs of one write. It is a class, so that a write allocates no closures for it. */
-class DrivenWrite implements DrivenRequest<WriteMessage, WriteReply, AppliedWrite, WriteExplanation> {
-  readonly machine: WriteMachine;
-  readonly channels: WriteChannels;
-  readonly timeoutMs: number;
-  readonly batchSize: number;
+/** The lanes of the writes that this node has received from clients. */
+export function clientLanes(deps: Omit<EventualDeps, 'lanes'>): Lanes<ClientWrite> {
+  return new Lanes(deps, {
+    areAlike: ({ task: one }, { task: other }) =>
+      one.policy === other.policy && one.r === other.r && one.batchSize === other.batchSize,
+    start({ writes, startedMs, timeoutMs }) {
+      const [machine, { batchSize }] = [new WriteMachine(deps, writes), firstOf(writes).task];
+      driveLane(deps, { machine, channels: deps.writeChannels, startedMs, timeoutMs, batchSize }, writes);
+    },
+  });
+}
 
+/** A write whose client waits for the result. It is a class, so that a write allocates no closures. */
+class ClientWrite
+  extends LaneWrite
+  implements Entrant, Caller<WriteMessage, WriteReplies, AppliedWrites, WriteExplanation>
+{
   constructor(
     private readonly deps: EventualDeps,
     readonly request: WriteRequest,
-    private readonly task: WriteTask,
+    task: WriteTask,
     private readonly recovery: Recovery<WriteResult> | undefined,
     private readonly resolve: (result: WriteResult | Promise<WriteResult>) => void,
     private readonly reject: (error: unknown) => void,
   ) {
-    this.machine = new WriteMachine(deps, task);
-    this.channels = deps.writeChannels;
-    this.timeoutMs = request.timeoutMs;
-    this.batchSize = task.batchSize;
+    super(task);
+  }
+
+  get view(): MembershipView {
+    return this.task.view;
+  }
+
+  get timeoutMs(): number {
+    return this.request.timeoutMs;
   }
 
   explain(
-    exchanges: readonly Exchange<WriteMessage, WriteReply>[],
-    outcome: AppliedWrite | StoreError,
+    exchanges: readonly Exchange<WriteMessage, WriteReplies>[],
+    outcome: AppliedWrites | StoreError,
   ): WriteExplanation {
-    return explainWrite(this.task, exchanges, outcome);
+    return explainWrite(this, exchanges, outcome instanceof StoreError ? outcome : outcome.get(this));
   }
 
-  done(applied: AppliedWrite, explanation: WriteExplanation | undefined): void {
-    const { deps, machine } = this;
-    deps.counts.unchecked += Number(machine.hasMissedMajority);
-    deps.counts.hedged += machine.hedges;
-    this.resolve(resultOf(deps, this.task.view, machine, applied, explanation));
+  done(applied: AppliedWrites, explanation: WriteExplanation | undefined): void {
+    const { deps } = this;
+    deps.counts.unchecked += Number(this.hasMissedMajority);
+    deps.counts.hedged += this.hedges;
+    this.resolve(resultOf(deps, this, applied.get(this), explanation));
   }
 
   failed(error: unknown, startedMs: number): void {
@@ -150,7 +180,7 @@ export function checkedTask(
   batchSize: number,
   firstArrivedAt = NO_TIMESTAMP,
 ): WriteTask {
-  const { bucket, change, returnValue, timeoutMs } = request;
+  const { bucket, change, returnValue } = request;
   const view = requireClientView(deps);
   if (change.kind === 'patch') {
     const remedies = 'use a bucket with {"conflict":"linearizable"}, or a map, which merges changes of its fields';
@@ -189,14 +219,12 @@ export function checkedTask(
     timestamp: undefined,
     isTimestampFinal: false,
     isUnchecked: false,
-    isWeak: false,
+    mayEndAtMinority: false,
     attempt: attemptOf(request),
     rank: opened && rankOf(request, opened.timestamp, isLww),
     majorityZone: undefined,
     isBlind: false,
   };
-  // Returned values may be large: each has a message of its own.
-  const isBatched = batchSize > 0 && !returnValue;
   const zone = localZone(deps, view);
   const r = readLevelOf(view, request);
   const readAt = opened?.timestamp;
@@ -210,7 +238,6 @@ export function checkedTask(
     policy,
     view,
     zone,
-    isBatched,
     batchSize,
     isLww,
     isRankedDelete: change.kind === 'delete' && !isLww && mayRankDelete(deps, view, write, r),
@@ -219,7 +246,6 @@ export function checkedTask(
     arrivedAt,
     firstSentMs: firstSentMsOf(deps, request, write),
     readAt,
-    timeoutMs,
   };
 }
 
@@ -272,8 +298,7 @@ function openToken(deps: EventualDeps, view: MembershipView, key: ObjectKey, tok
 
 function resultOf(
   deps: EventualDeps,
-  view: MembershipView,
-  { write, readFallbacks }: WriteMachine,
+  { task: { view }, write, readFallbacks }: LaneWrite,
   applied: AppliedWrite,
   explanation: WriteExplanation | undefined,
 ): WriteResult {

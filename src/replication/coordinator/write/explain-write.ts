@@ -2,7 +2,7 @@ import { formatDot } from '../../../core/causality/dot.ts';
 import type { NodeId } from '../../../core/ids.ts';
 import { requiredBy } from '../../../core/quorum/quorum-spec.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
-import type { Exchange } from '../driver/driver.ts';
+import type { Exchange } from '../driver/exchange.ts';
 import {
   type AskedCoordinator,
   type AskedForSummary,
@@ -11,16 +11,29 @@ import {
   type WrittenReplica,
 } from '../explanation.ts';
 import { requirementsOf } from '../routing/request-plan.ts';
-import type { AppliedWrite, WriteMessage, WriteReply, WriteTask } from './write-messages.ts';
+import type { Placed } from './by-place.ts';
+import { outcomeFor, type WriteOutcome } from './usual-replies.ts';
+import type { AppliedWrite, WriteMessage, WriteReplies, WriteTask } from './write-messages.ts';
 
-type WriteExchange = Exchange<WriteMessage, WriteReply>;
+interface WriteExchange extends Omit<Exchange<WriteMessage, WriteReplies>, 'outcome'> {
+  readonly outcome: WriteOutcome | undefined;
+}
 
 /** Explains a write by its messages. All owners are listed, even if nothing is known of them. */
 export function explainWrite(
-  { write, view, zone }: WriteTask,
-  exchanges: readonly WriteExchange[],
+  member: Placed & { readonly task: WriteTask },
+  ofLane: readonly Exchange<WriteMessage, WriteReplies>[],
   outcome: AppliedWrite | StoreError,
 ): WriteExplanation {
+  const { write, view, zone } = member.task;
+  const exchanges = ofLane
+    .map(({ to, message, sentMs, outcome }) => ({
+      to,
+      message,
+      sentMs,
+      outcome: outcome && outcomeFor(member, outcome),
+    }))
+    .filter(({ outcome }) => outcome?.kind !== 'reply' || outcome.reply.kind !== 'send alone');
   const requirements = requirementsOf(
     { total: write.w, owners: write.pw },
     view.servingOwnersOf(write.partition),
@@ -57,7 +70,7 @@ function askedCoordinator({ to: node, sentMs, outcome }: WriteExchange, lastMs: 
   if (outcome === undefined) return asked;
   const ended = { ...asked, endedMs: roundedMs(outcome.ms) };
   if (outcome.kind === 'failure') return outcome.error === undefined ? { ...ended, refused: outcome.reason } : ended;
-  if (outcome.reply.kind === 'summary') return { ...ended, refused: 'the write must read first' };
+  if (outcome.reply.kind === 'objection') return { ...ended, refused: 'the write must read first' };
   return outcome.reply.kind === 'stored' ? { ...asked, endedMs: roundedMs(lastMs) } : ended;
 }
 

@@ -20,15 +20,15 @@ import { declined, Rejection } from '../../../platform/rpc/transport/rejection.t
 import { SUSPECT_AFTER_MS } from '../../membership/failure-detection/failure-detector.ts';
 import { FETCH_DELTAS, readDeltasReply, writeDeltasRequest } from '../../replica/messages/fetch-deltas.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
-import type { OutcomeListener } from '../api.ts';
 import { askNodes } from '../driver/ask-nodes.ts';
 import { drive } from '../driver/driver.ts';
 import { type ReadDeps, readMerged } from '../read/eventual-reads.ts';
+import { firstOf } from './by-place.ts';
 import { withFields } from './read-before-write.ts';
-import { type StoreDeps, type StoreReply, storeHere } from './store-here.ts';
+import { LocalStep, type StoreDeps, type StoreReply } from './store-here.ts';
 import { SummaryMachine } from './summary-machine.ts';
 import { majorityFor } from './summary-read.ts';
-import type { StoreMessage, WriteChannels } from './write-messages.ts';
+import type { PlacedWrite, StoreTerms, WriteChannels } from './write-messages.ts';
 import { policyOf } from './write-policy.ts';
 
 export interface RefreshDeps extends StoreDeps, ReadDeps {}
@@ -38,71 +38,119 @@ type RefreshReason = 'may be behind' | 'wrong type';
 /** The share of a write's time that the refresh may take. Another owner, or the error, gets the rest. */
 const REFRESH_SHARE = 3 / 4;
 
-/** {@link storeHere}, after a refresh of the key if that is needed. Without one, it is synchronous, and may throw. */
-export function storeWhenCurrent(
-  deps: RefreshDeps,
-  channels: WriteChannels,
-  message: StoreMessage,
-  timeoutMs: number,
-  listener: OutcomeListener<StoreReply>,
-): void {
-  const reason = reasonToRefreshFirst(deps, message);
-  const reply = reason === undefined ? tryStoring(deps, message) : undefined;
-  if (reply !== undefined) return listener.done(reply);
-  void refreshAndStore(deps, channels, withOwnValue(message), timeoutMs, reason ?? 'wrong type', listener);
+/** One write, with its terms. */
+interface WriteAtOwner extends StoreTerms, PlacedWrite {}
+
+/** Gets one call for each write of a lane, and then `ended`. An error means that the write was not stored. */
+export interface StoreListener<Write> {
+  replied(write: Write, reply: StoreReply | typeof SEND_ALONE): void;
+  failed(write: Write, error: unknown): void;
+  ended(): void;
 }
 
-function reasonToRefreshFirst(deps: RefreshDeps, message: StoreMessage): RefreshReason | undefined {
-  if (!concernsCrdt(message.write) || message.mode === 'repeat' || !isOwner(deps, message)) return undefined;
-  return mayBeBehind(deps, message) ? 'may be behind' : undefined;
+const SEND_ALONE = { kind: 'send alone' } as const;
+
+/**
+ * Stores the writes of a lane at this node. Only a lane of one waits for a refresh of its key. Otherwise the listener
+ * has got all its calls when this returns.
+ */
+export function storeLane<Write extends PlacedWrite>(
+  deps: RefreshDeps,
+  channels: WriteChannels,
+  terms: StoreTerms,
+  writes: readonly Write[],
+  timeoutMs: number,
+  listener: StoreListener<Write>,
+): void {
+  const step = new LocalStep(deps, terms, firstOf(writes).write);
+  const isAlone = writes.length === 1;
+  for (const one of writes) {
+    let reply: StoreReply | RefreshReason | typeof SEND_ALONE;
+    try {
+      checkInTime(deps, timeoutMs);
+      if (!isAlone && step.hasFullOwner) reply = SEND_ALONE;
+      else reply = reasonToRefreshFirst(deps, terms, one.write) ?? tryStoring(deps, terms, step, one);
+    } catch (error) {
+      listener.failed(one, error);
+      continue;
+    }
+    if (typeof reply !== 'string') listener.replied(one, reply);
+    else if (!isAlone) listener.replied(one, SEND_ALONE);
+    else return void refreshAndStore(deps, channels, terms, one, timeoutMs, reply, listener);
+  }
+  listener.ended();
+}
+
+function reasonToRefreshFirst(deps: RefreshDeps, terms: StoreTerms, write: WriteToStore): RefreshReason | undefined {
+  if (!concernsCrdt(write) || terms.mode === 'repeat' || !isOwner(deps, terms, write)) return undefined;
+  return mayBeBehind(deps, terms, write) ? 'may be behind' : undefined;
 }
 
 /** Refreshes at most once for each reason. It takes a listener, so that no other write runs before the replication. */
-async function refreshAndStore(
+async function refreshAndStore<Write extends PlacedWrite>(
   deps: RefreshDeps,
   channels: WriteChannels,
-  message: StoreMessage,
+  terms: StoreTerms,
+  member: Write,
   timeoutMs: number,
   firstReason: RefreshReason,
-  listener: OutcomeListener<StoreReply>,
+  listener: StoreListener<Write>,
 ): Promise<void> {
+  const { mode, view, zone, majorityContext } = terms;
+  const own: WriteAtOwner = {
+    mode,
+    view,
+    zone,
+    majorityContext,
+    place: member.place,
+    write: withOwnValue(member.write),
+  };
   const endMs = deps.clock.monotonicMs() + timeoutMs;
   const leftMs = (): number => endMs - deps.clock.monotonicMs();
-  let stored: StoreReply | undefined;
+  let reply: StoreReply | RefreshReason = firstReason;
   try {
-    for (let reason = firstReason; stored === undefined; reason = 'wrong type') {
-      await refresh(deps, channels, message, leftMs() * REFRESH_SHARE, reason).catch(rejectWrite);
+    while (typeof reply === 'string') {
+      await refresh(deps, channels, own, leftMs() * REFRESH_SHARE, reply).catch(rejectWrite);
       checkInTime(deps, leftMs());
-      stored = reason === 'wrong type' ? storeHere(deps, message) : tryStoring(deps, message);
+      const step = new LocalStep(deps, terms, own.write);
+      reply = reply === 'wrong type' ? step.store(own) : tryStoring(deps, terms, step, own);
     }
   } catch (error) {
-    return listener.failed(error);
+    listener.failed(member, error);
+    return listener.ended();
   }
-  listener.done(stored);
+  listener.replied(member, reply);
+  listener.ended();
 }
 
 /** After a pause of the process, a write may get here before its timer has run (rule no-late-writes). Errors: Rejection. */
-export function checkInTime({ calls }: Pick<StoreDeps, 'calls'>, leftMs: number): void {
+function checkInTime({ calls }: Pick<StoreDeps, 'calls'>, leftMs: number): void {
   if (leftMs < 1) throw new Rejection('not-ready', 'the write timed out before it began');
   if (calls.isStopped) throw declined('this node is stopping');
 }
 
 /** A delete has sums if it removes counters. Its owner must know of their duplicates (`fold-duplicates.ts`). */
-const concernsCrdt = ({ change, sums, isBlind }: WriteToStore): boolean =>
+export const concernsCrdt = ({ change, sums, isBlind }: WriteToStore): boolean =>
   change.kind === 'operate' || (!isBlind && sums !== undefined && sums.length > 0);
 
-/** Undefined if this owner holds another type. It may have missed the delete of that value. */
-function tryStoring(deps: RefreshDeps, message: StoreMessage): StoreReply | undefined {
+/** An owner that holds another type may have missed the delete of that value. */
+function tryStoring(
+  deps: RefreshDeps,
+  terms: StoreTerms,
+  step: LocalStep,
+  one: PlacedWrite,
+): StoreReply | 'wrong type' {
   try {
-    return storeHere(deps, message);
+    return step.store(one);
   } catch (error) {
-    if (error instanceof StoreError && error.code === 'wrong-type' && isOwner(deps, message)) return undefined;
+    if (error instanceof StoreError && error.code === 'wrong-type' && isOwner(deps, terms, one.write))
+      return 'wrong type';
     throw error;
   }
 }
 
 /** Whether this owner may lack a write from over a second ago. */
-function mayBeBehind(deps: RefreshDeps, { view, write }: StoreMessage): boolean {
+function mayBeBehind(deps: RefreshDeps, { view }: StoreTerms, write: WriteToStore): boolean {
   return view.servingOwnersOf(write.partition).some(({ id }) => id !== deps.self && !keepsUpWith(deps, write, id));
 }
 
@@ -124,7 +172,7 @@ function keepsUpWith(deps: RefreshDeps, { partition }: WriteToStore, owner: Node
 }
 
 /** Whether one of the writes that this node lacks may be more than in flight. */
-function mayHaveMissed(deps: RefreshDeps, { view, write }: StoreMessage, lacking: DotSet): boolean {
+function mayHaveMissed(deps: RefreshDeps, { view, write }: WriteAtOwner, lacking: DotSet): boolean {
   const owners = view.servingOwnersOf(write.partition);
   return lacking.some(({ actor }) => {
     const coordinator = owners.find(({ number }) => number === actorMember(actor));
@@ -133,14 +181,14 @@ function mayHaveMissed(deps: RefreshDeps, { view, write }: StoreMessage, lacking
 }
 
 /** A fallback has no replica to refresh, and a node that may not write rejects the write anyway. */
-const isOwner = ({ self, servingState }: RefreshDeps, { view, write: { partition } }: StoreMessage): boolean =>
+const isOwner = ({ self, servingState }: RefreshDeps, { view }: StoreTerms, { partition }: WriteToStore): boolean =>
   view.owns(self, partition) && servingState.actorOf(partition) !== undefined;
 
 /** Without a majority in reach, the key stays as it is, and the write's own quorum decides. */
 async function refresh(
   deps: RefreshDeps,
   channels: WriteChannels,
-  message: StoreMessage,
+  message: WriteAtOwner,
   timeoutMs: number,
   reason: RefreshReason,
 ): Promise<void> {
@@ -172,18 +220,18 @@ async function refresh(
 function readMajorityContext(
   deps: RefreshDeps,
   channels: WriteChannels,
-  { view, write, zone }: StoreMessage,
+  { view, write, zone }: WriteAtOwner,
   timeoutMs: number,
 ): Promise<DotSet | undefined> {
   const task = { write, zone, r: undefined, policy: policyOf(write, lwwUntil(view.state, write.key) === LWW_FOREVER) };
-  const machine = new SummaryMachine(task, () => deps.plans.plan(view, write.partition, write.sloppy));
+  const machine = new SummaryMachine({ place: 0, task }, () => deps.plans.plan(view, write.partition, write.sloppy));
   return new Promise((done, failed) => drive(deps, { machine, channels, timeoutMs, done, failed }));
 }
 
 /** The deltas of the key's writes among `known` that this node lacks, if the first owner to respond has them all. */
 async function fetchDeltas(
   deps: RefreshDeps,
-  { view, write: { partition, key } }: StoreMessage,
+  { view, write: { partition, key } }: WriteAtOwner,
   known: DotSet,
   timeoutMs: number,
 ): Promise<HintedWrites | undefined> {
@@ -210,11 +258,7 @@ function rejectWrite(cause: unknown): never {
 }
 
 /** The value of a forwarded put is a view into its message, which is valid during the call only. */
-function withOwnValue(message: StoreMessage): StoreMessage {
-  const { write } = message;
-  if (write.change.kind !== 'put') return message;
-  return {
-    ...message,
-    write: withFields(write, { change: { ...write.change, value: Uint8Array.from(write.change.value) } }),
-  };
+export function withOwnValue(write: WriteToStore): WriteToStore {
+  const { change } = write;
+  return change.kind === 'put' ? withFields(write, { change: { ...change, value: Buffer.from(change.value) } }) : write;
 }

@@ -19,6 +19,12 @@ interface Attempt {
 export class StoreAttempts {
   private attempts: Attempt[] = [];
 
+  copy(): StoreAttempts {
+    const copy = new StoreAttempts();
+    copy.attempts = this.attempts.map((attempt) => ({ ...attempt }));
+    return copy;
+  }
+
   /** Owners with a full disk come last: only they can tell whether the write would add data there. */
   next({ coordinators, skipped }: RequestPlan, readers: readonly Member[]): NodeId | undefined {
     for (const { node } of coordinators) if (this.find(node.id) === undefined) return node.id;

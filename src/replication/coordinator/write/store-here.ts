@@ -6,6 +6,7 @@ import { hasDot } from '../../../core/causality/dot-set.ts';
 import { timestampMs } from '../../../core/causality/timestamp.ts';
 import { lwwUntil } from '../../../core/cluster/bucket-properties.ts';
 import { TOKEN_LATEST_RECEIPTS } from '../../../core/contexts/context-token.ts';
+import type { KeySummary } from '../../../core/contexts/key-summary.ts';
 import { invariant } from '../../../core/invariant.ts';
 import { DELETE } from '../../../core/key-change.ts';
 import { requiredBy } from '../../../core/quorum/quorum-spec.ts';
@@ -13,6 +14,7 @@ import { ReplyTally } from '../../../core/quorum/reply-tally.ts';
 import { lastTimestamp } from '../../../core/reduction/reduction.ts';
 import { LWW_FOREVER } from '../../../core/versions/kind.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
+import type { Sequence } from '../../../platform/contracts/ports.ts';
 import { declined, notApplied, Rejection } from '../../../platform/rpc/transport/rejection.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { checkNotDeleted } from '../../replica/deleted-buckets.ts';
@@ -32,7 +34,7 @@ import {
   requirementsOf,
 } from '../routing/request-plan.ts';
 import { mayLackReceipts, purposeOf, withFields } from './read-before-write.ts';
-import type { StoreMessage, WriteReply } from './write-messages.ts';
+import type { PlacedWrite, StoreTerms, WriteReply } from './write-messages.ts';
 import { mayEndAtMinority } from './write-policy.ts';
 
 export interface StoreDeps extends CoordinatorDeps {
@@ -40,7 +42,7 @@ export interface StoreDeps extends CoordinatorDeps {
   readonly summaries: KeySummaries;
 }
 
-export type StoreReply = Extract<WriteReply, { kind: 'stored' | 'summary' }>;
+export type StoreReply = Extract<WriteReply, { kind: 'stored' | 'objection' }>;
 
 /**
  * An LWW tombstone is dropped once no older write can arrive, so none may be stored this long after its timestamp.
@@ -49,53 +51,83 @@ export type StoreReply = Extract<WriteReply, { kind: 'stored' | 'summary' }>;
  */
 const LWW_AGE_MS_MAX = 1000;
 
-/**
- * Stores the write, or objects to a tentative one with this node's summary of the key.
- * Errors: Rejection if another node may coordinate the write; StoreError if none can. Nothing was stored.
- *
- * If its disk is overloaded, this node fails the write instead of delegating it: it would get it back as replication.
- */
-export function storeHere(deps: StoreDeps, message: StoreMessage): StoreReply {
-  const { view, write, mode } = message;
-  const plan = planWrite(deps, view, write);
-  const { local } = plan;
-  if (mode !== 'repeat') requireActor(deps, message, local);
-  checkBackpressure(deps.store);
-  const tally = tallyOf(plan, message);
-  if (local === undefined) throw new Rejection('conflict', 'this node is not a fallback for any unreachable owner');
-  if (write.change.kind === 'touch' && !isOwner(local)) throw new Rejection('conflict', 'a touch needs an owner');
-  return withNotAppliedErrors(deps, () => {
-    // Since the request began, the partition may have moved, or its bucket may be linearizable or deleted.
-    checkNotDeleted(deps.currentView(), write);
-    checkEventualAllowed(deps.currentView(), { key: write.key, container: EMPTY_CONTAINER });
-    const { epoch } = view;
-    const { partition, key } = write;
-    deps.replicas.ownership.check({ epoch, partition }, isOwner(local) ? 'owner' : 'fallback');
-    if (mode !== 'tentative' || write.change.kind === 'touch' || !needsSummary(deps, message, local))
-      return { kind: 'stored', written: store(deps, message, local), plan, tally };
-    const purpose = purposeOf(write.change);
-    const summary = deps.summaries.of({ epoch, partition, key, purpose, name: undefined, ofHints: !isOwner(local) });
-    return { kind: 'summary', summary };
-  });
+/** Stores writes of one lane at this node, without interruption: they share a plan and a first count of their owners. */
+export class LocalStep {
+  private readonly plan: RequestPlan;
+  private tally: MemberTally | undefined;
+
+  constructor(
+    private readonly deps: StoreDeps,
+    private readonly terms: StoreTerms,
+    first: WriteToStore,
+  ) {
+    this.plan = deps.plans.plan(terms.view, first.partition, first.sloppy, first);
+  }
+
+  /** Whether some owner's disk is full. Then each write needs a plan of its own. */
+  get hasFullOwner(): boolean {
+    return this.plan.skipped.some(({ status }) => status === 'full');
+  }
+
+  /**
+   * Stores the write, or objects to a tentative one with this node's summary of the key.
+   * Errors: Rejection if another node may coordinate the write; StoreError if none can. Nothing was stored.
+   *
+   * If its disk is overloaded, this node fails the write instead of delegating it: it would get it back as replication.
+   */
+  store({ place, write }: PlacedWrite): StoreReply {
+    const { deps, terms } = this;
+    const plan = this.hasFullOwner ? planWithFullOwner(deps, terms.view, write, this.plan) : this.plan;
+    const { local } = plan;
+    if (terms.mode !== 'repeat') requireActor(deps, terms, write, local);
+    checkBackpressure(deps.store);
+    this.tally ??= tallyOf(plan, terms, write);
+    if (local === undefined) throw new Rejection('conflict', 'this node is not a fallback for any unreachable owner');
+    if (write.change.kind === 'touch' && !isOwner(local)) throw new Rejection('conflict', 'a touch needs an owner');
+    const before = deps.store.lastSequence;
+    try {
+      const summary = objectionTo(deps, terms, write, local);
+      if (summary !== undefined) return { kind: 'objection', summary };
+      return { kind: 'stored', place, write, written: store(deps, terms, write, local), plan, tally: this.tally };
+    } catch (error) {
+      throw asNotApplied(deps, before, error);
+    }
+  }
 }
 
-function store(deps: StoreDeps, message: StoreMessage, local: Contact): LocalWrite {
+/** Errors: conflict, if the partition has moved since the request began, or its bucket is linearizable or deleted. */
+function objectionTo(deps: StoreDeps, terms: StoreTerms, write: WriteToStore, local: Contact): KeySummary | undefined {
+  const { partition, key, change } = write;
+  const { epoch } = terms.view;
+  checkNotDeleted(deps.currentView(), write);
+  checkEventualAllowed(deps.currentView(), { key, container: EMPTY_CONTAINER });
+  deps.replicas.ownership.check({ epoch, partition }, isOwner(local) ? 'owner' : 'fallback');
+  if (terms.mode !== 'tentative' || change.kind === 'touch' || !needsSummary(deps, terms, write, local))
+    return undefined;
+  const purpose = purposeOf(change);
+  return deps.summaries.of({ epoch, partition, key, purpose, name: undefined, ofHints: !isOwner(local) });
+}
+
+function store(deps: StoreDeps, terms: StoreTerms, sent: WriteToStore, local: Contact): LocalWrite {
   const { replicas, fallback } = deps;
-  const { mode, view } = message;
-  const write = mayEndAtMinority(view.state, message.write)
-    ? withFields(message.write, { isWeak: true })
-    : message.write;
-  if (mode === 'repeat' || isStale(deps, message)) {
+  const { mode, view } = terms;
+  const write = mayEndAtMinority(view.state, sent) ? withFields(sent, { mayEndAtMinority: true }) : sent;
+  if (mode === 'repeat' || isStale(deps, terms, write)) {
     const repeated = (isOwner(local) ? replicas : fallback).repeat(write);
     if (repeated !== undefined) return repeated;
     if (mode === 'repeat') throw declined('this node lacks the first attempt');
     throw new Rejection('not-ready', 'the write came too late', {}, { subcode: 'stale-timestamp' });
   }
-  const actor = requireActor(deps, message, local);
+  const actor = requireActor(deps, terms, write, local);
   return isOwner(local) ? replicas.storeWrite(write, actor) : fallback.storeWrite(write, local.owner.number, actor);
 }
 
-function requireActor({ servingState, peerClocks }: StoreDeps, { view, write }: StoreMessage, local?: Contact): Actor {
+function requireActor(
+  { servingState, peerClocks }: StoreDeps,
+  { view }: StoreTerms,
+  write: WriteToStore,
+  local?: Contact,
+): Actor {
   const actor = local !== undefined && isOwner(local) ? servingState.actorOf(write.partition) : servingState.actor;
   if (actor === undefined) throw new Rejection('not-ready', servingState.notReadyReason(write.partition));
   if (!peerClocks.isAhead || lwwUntil(view.state, write.key) !== LWW_FOREVER) return actor;
@@ -107,10 +139,10 @@ function requireActor({ servingState, peerClocks }: StoreDeps, { view, write }: 
  * Whether a write that has read nothing would lose to an LWW write that came before it, or would drop receipts: those
  * of the writes that its client has seen, and that this owner has missed.
  */
-function needsSummary(deps: StoreDeps, message: StoreMessage, local: Contact): boolean {
-  const { view, write } = message;
+function needsSummary(deps: StoreDeps, terms: StoreTerms, write: WriteToStore, local: Contact): boolean {
+  const { view } = terms;
   const { timestamp, receipts = [] } = write;
-  if (isStale(deps, message)) return true;
+  if (isStale(deps, terms, write)) return true;
   if (!isOwner(local)) return false;
   const replica = deps.replicas.of(write.partition);
   const latest = receipts.slice(0, TOKEN_LATEST_RECEIPTS);
@@ -120,7 +152,7 @@ function needsSummary(deps: StoreDeps, message: StoreMessage, local: Contact): b
   return timestamp < lastTimestamp(replica.container(write.key).siblings);
 }
 
-function isStale({ peerClocks }: StoreDeps, { view, write }: StoreMessage): boolean {
+function isStale({ peerClocks }: StoreDeps, { view }: StoreTerms, write: WriteToStore): boolean {
   const { timestamp, key, change } = write;
   if (change.kind === 'operate' || change.kind === 'touch') return false;
   if (timestamp === undefined || timestamp > lwwUntil(view.state, key)) return false;
@@ -132,23 +164,28 @@ function isStale({ peerClocks }: StoreDeps, { view, write }: StoreMessage): bool
  * Rejection if it adds data and this node is full too (another owner may have more of the key); those of
  * `Replicas.storeWrite`.
  */
-function planWrite(deps: CoordinatorDeps, view: MembershipView, write: WriteToStore): RequestPlan {
+function planWithFullOwner(
+  deps: CoordinatorDeps,
+  view: MembershipView,
+  write: WriteToStore,
+  plan: RequestPlan,
+): RequestPlan {
   const { servingState, replicas, store, plans } = deps;
-  const plan = plans.plan(view, write.partition, write.sloppy, write);
-  if (!plan.skipped.some(({ status }) => status === 'full')) return plan;
   const actor = servingState.actorOf(write.partition);
   if (plan.local === undefined || !isOwner(plan.local) || actor === undefined) return plan;
-  const addsNothing = withNotAppliedErrors(deps, () => {
+  const before = store.lastSequence;
+  try {
     replicas.ownership.check({ epoch: view.epoch, partition: write.partition });
-    return !replicas.wouldGrow(write, actor);
-  });
-  if (addsNothing) return plans.plan(view, write.partition, write.sloppy, { change: DELETE });
+    if (!replicas.wouldGrow(write, actor)) return plans.plan(view, write.partition, write.sloppy, { change: DELETE });
+  } catch (error) {
+    throw asNotApplied(deps, before, error);
+  }
   if (store.hasSpaceFor(1)) return plan;
   throw new Rejection('disk-full', NO_SPACE.reason);
 }
 
 /** Errors: quorum-impossible, disk-full, if the write's quorum is known to be out of reach. */
-function tallyOf(plan: RequestPlan, { view, write, zone }: StoreMessage): MemberTally {
+function tallyOf(plan: RequestPlan, { view, zone }: StoreTerms, write: WriteToStore): MemberTally {
   const quorum = { total: write.w, owners: write.pw };
   const requirements = plan.requirementsOf(quorum, zone);
   const others = view.transitionOwnersOf(write.partition);
@@ -166,14 +203,9 @@ function tallyOf(plan: RequestPlan, { view, write, zone }: StoreMessage): Member
     : new StoreError('quorum-impossible', 'too few owners are reachable; nothing was stored', details);
 }
 
-/** If the step fails because of what this node holds, another node may coordinate the write. */
-function withNotAppliedErrors<T>({ store }: Pick<CoordinatorDeps, 'store'>, step: () => T): T {
-  const before = store.lastSequence;
-  try {
-    return step();
-  } catch (error) {
-    if (!(error instanceof StoreError)) throw error;
-    invariant(store.lastSequence === before, 'a step that fails stores nothing');
-    throw notApplied(error);
-  }
+/** For a step that has failed because of what this node holds: another node may coordinate the write. */
+function asNotApplied({ store }: Pick<CoordinatorDeps, 'store'>, sequenceBefore: Sequence, error: unknown): unknown {
+  if (!(error instanceof StoreError)) return error;
+  invariant(store.lastSequence === sequenceBefore, 'a step that fails stores nothing');
+  return notApplied(error);
 }

@@ -16,9 +16,9 @@ import { CRDT_TYPES, type CrdtType } from '../../../core/versions/version.ts';
 import { defineMethod } from '../../../platform/rpc/method.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { readAddress, writeAddress } from '../../replica/messages/key-address.ts';
-import { ATTEMPT_KINDS, type ForwardedWrite } from '../../replica/writes/client-write.ts';
+import { ATTEMPT_KINDS, type ForwardedWrite, type WriteToStore } from '../../replica/writes/client-write.ts';
 import { FAILED, readForwardedError, readTimings, writeTimings } from '../forwarded-messages.ts';
-import { type AppliedWrite, STORE_MODES, type StoreMessage, type WriteReply } from './write-messages.ts';
+import { type AppliedWrite, STORE_MODES, type StoreMode, type WriteReply } from './write-messages.ts';
 
 export const STORE = defineMethod('store', 38, {
   batchId: 39,
@@ -33,7 +33,12 @@ const ATTEMPT_SHIFT = 3;
 const TWO_BITS = 3;
 const IS_UNCHECKED = 32;
 
-export function writeStoreRequest(out: ByteWriter, { write, mode }: StoreMessage): void {
+interface StoreRequest {
+  readonly write: WriteToStore;
+  readonly mode: StoreMode;
+}
+
+export function writeStoreRequest(out: ByteWriter, { write, mode }: StoreRequest): void {
   const { epoch, timestamp = NO_TIMESTAMP, rank = NO_TIMESTAMP, majorityZone = '', isBlind = false } = write;
   const attempt =
     (ATTEMPT_KINDS.indexOf(write.attempt ?? 'unknown') << ATTEMPT_SHIFT) | (write.isUnchecked ? IS_UNCHECKED : 0);
@@ -42,7 +47,7 @@ export function writeStoreRequest(out: ByteWriter, { write, mode }: StoreMessage
 }
 
 /** The value is a view into the source. Errors: DecodeError. */
-export function readStoreRequest(source: ByteReader): Pick<StoreMessage, 'write' | 'mode'> {
+export function readStoreRequest(source: ByteReader): StoreRequest {
   source.varint();
   const code = source.u8();
   const mode = STORE_MODES[(code >> MODE_SHIFT) & TWO_BITS];
@@ -85,10 +90,10 @@ export function writeApplied(out: ByteWriter, view: MembershipView, applied: App
 export function readStoreReply(
   source: ByteReader,
   view: MembershipView,
-): Extract<WriteReply, { kind: 'applied' | 'summary' }> {
+): Extract<WriteReply, { kind: 'applied' | 'objection' }> {
   const status = source.u8();
   if (status === FAILED) throw readForwardedError(source.rest());
-  if (status === OBJECTION) return { kind: 'summary', summary: readSummary(source) };
+  if (status === OBJECTION) return { kind: 'objection', summary: readSummary(source) };
   if (status !== DONE && status !== DONE_WITH_SUMS) throw new DecodeError(`a write outcome of kind ${status}`);
   const durable = source.u8() === 1 ? 'flush' : 'os';
   const [required, owners, fallbacks] = [source.varint(), source.varint(), source.varint()];

@@ -7,10 +7,11 @@ import type { ErrorDetails } from '../../../platform/contracts/errors.ts';
 import { type Effect, NO_EFFECTS } from '../driver/machine.ts';
 import { type FailureReason, whySkipped } from '../node-failures.ts';
 import { type Contact, isOwner, type RequestPlan } from '../routing/request-plan.ts';
-import { asSeenBy, purposeOf } from './read-before-write.ts';
-import type { SummaryMessage, WriteMessage, WriteTask } from './write-messages.ts';
-
-export type SummaryTask = Pick<WriteTask, 'write' | 'policy' | 'zone' | 'r' | 'firstSentMs'>;
+import { ByPlace, firstOf, type Placed } from './by-place.ts';
+import { asSeenBy } from './read-before-write.ts';
+import { replyOf } from './usual-replies.ts';
+import type { SummaryMessage, SummaryReader, WriteMessage, WriteReplies } from './write-messages.ts';
+import type { WritePolicy } from './write-policy.ts';
 
 type Effects = readonly Effect<WriteMessage, never>[];
 
@@ -31,7 +32,7 @@ interface Queried {
   why: FailureReason | undefined;
 }
 
-/** Chooses the nodes whose summaries a write reads, and decides when it has enough. */
+/** Chooses the nodes whose summaries the writes of a lane read, and decides when they have enough. */
 export class SummaryRead {
   /** The owners whose replies make the read complete: a majority, or fewer if the write's `r` says so. */
   readonly wanted: QuorumRequirement<Member>;
@@ -44,23 +45,23 @@ export class SummaryRead {
   private readonly ofRead: readonly QuorumRequirement<Member>[];
   /** Without the wanted owners, nodes that meet this are read instead. Only an `r` below a majority may fall short of `w`. */
   private readonly withoutWanted: readonly QuorumRequirement<Member>[];
-  private merged: KeySummary | undefined;
+  private readonly policy: WritePolicy;
+  private readonly merged = new ByPlace<KeySummary>();
   private readonly queried: Queried[] = [];
   /** To owners. */
   private readonly message: SummaryMessage;
-  private ofHints: SummaryMessage | undefined;
   private hedges = 0;
-  private doubters = 0;
+  private forgetfulOwners = 0;
 
   constructor(
-    private readonly task: SummaryTask,
+    private readonly writes: readonly SummaryReader[],
     private plan: RequestPlan,
+    round = 0,
   ) {
-    const { write, zone, r, firstSentMs } = task;
-    const { epoch, partition, key, change, idempotencyKey: name } = write;
+    const { write, policy, zone, r } = firstOf(writes).task;
     const ofRead = r === undefined ? [] : plan.requirementsOf({ total: r, owners: 0 }, zone);
     // A retry must meet the nodes that have its first attempt, whatever its `r`.
-    const followsWrite = r === undefined || name !== undefined;
+    const followsWrite = r === undefined || write.idempotencyKey !== undefined;
     const [majority] = plan.requirementsOf(majorityFor(followsWrite ? write.w : r), zone);
     invariant(majority !== undefined, 'a majority is one requirement');
     const fewer = ofRead.find(
@@ -73,21 +74,24 @@ export class SummaryRead {
     this.quorum = followsWrite ? this.withoutWanted : ofRead;
     this.exceedsMajority = (followsWrite && exceeds(ofWrite, majority)) || exceeds(ofRead, majority);
     this.ofRead = ofRead;
-    this.message = {
-      kind: 'summary',
-      request: { epoch, partition, key, purpose: purposeOf(change), name, firstSentMs, ofHints: false },
-    };
+    this.policy = policy;
+    this.message = { kind: 'summary', entries: writes, round, ofHints: false };
+  }
+
+  copyFor(writes: readonly SummaryReader[]): SummaryRead {
+    const copy = new SummaryRead(writes, this.plan, this.message.round);
+    Object.assign(copy, this, { writes, message: copy.message, queried: this.queried.map((one) => ({ ...one })) });
+    return copy;
   }
 
   /** The merge of all replies. */
-  get summary(): KeySummary {
-    invariant(this.merged !== undefined, 'a read ends with a reply');
-    return this.merged;
+  summaryOf(write: Placed): KeySummary {
+    return this.merged.get(write);
   }
 
   /** Whether an owner may have forgotten an earlier attempt, and no majority rules one out. */
   get isInDoubt(): boolean {
-    return this.doubters > 0 && this.count(this.wanted.of, 'complete') < this.wanted.total;
+    return this.forgetfulOwners > 0 && this.count(this.wanted.of, 'complete') < this.wanted.total;
   }
 
   /** Whether the owners that have not replied could still end that doubt. */
@@ -99,8 +103,8 @@ export class SummaryRead {
   }
 
   /** False for messages of an earlier read. */
-  hasSent(message: unknown): boolean {
-    return message === this.message || message === this.ofHints;
+  hasSent(message: WriteMessage): boolean {
+    return message.kind === 'summary' && message.round === this.message.round;
   }
 
   /** Returns the nodes to query now, which count as pending from here on. */
@@ -138,13 +142,16 @@ export class SummaryRead {
    * An owner that has lost data, or may have forgotten an earlier attempt, never counts for the majority. It may for the
    * write's own quorum.
    */
-  replied(node: NodeId, reply: KeySummary): void {
-    const { write, policy } = this.task;
-    const summary = asSeenBy(write, reply);
-    this.merged = this.merged === undefined ? summary : mergeSummaries(this.merged, summary);
+  replied(node: NodeId, replies: WriteReplies): void {
+    const { writes, merged, policy } = this;
+    for (const one of writes) {
+      const [before, seen] = [merged.find(one), asSeenBy(one.task.write, replyOf('summary', replies, one).summary)];
+      merged.set(one, before === undefined ? seen : mergeSummaries(before, seen));
+    }
+    const { summary } = replyOf('summary', replies, firstOf(writes));
     // A retry would replace later values if the read missed its first attempt. A ranked put then replaces nothing.
     const isRetryDestructive = policy.mayBeRetry && !policy.isRanked;
-    this.doubters += Number(summary.mayHaveForgotten);
+    this.forgetfulOwners += Number(summary.mayHaveForgotten);
     if (!summary.isPartial) this.settle(node, summary.mayHaveForgotten ? 'partial' : 'complete');
     else if (isRetryDestructive) this.settle(node, 'failed', { code: 'declined', reason: 'has lost data' });
     else this.settle(node, 'partial');
@@ -162,7 +169,7 @@ export class SummaryRead {
     const [responders, awaited] = [this.responders(), this.awaited()];
     if (!this.meetsQuorum([...responders, ...awaited], this.withoutWanted)) return 'failed';
     if (!this.meetsQuorum(responders, this.withoutWanted) || this.awaitsOwner()) return 'pending';
-    if (this.hasReadOwner || !this.task.policy.needsOwner) return 'minority';
+    if (this.hasReadOwner || !this.policy.needsOwner) return 'minority';
     return awaited.some(isOwner) ? 'pending' : 'failed';
   }
 
@@ -206,7 +213,7 @@ export class SummaryRead {
    * possible retry that replaces values waits longer, because it could undo later writes.
    */
   private get isMajorityOptional(): boolean {
-    return requiredBy(this.quorum) === 1 && !this.task.policy.mayBeRetry;
+    return requiredBy(this.quorum) === 1 && !this.policy.mayBeRetry;
   }
 
   private get hasReadOwner(): boolean {
@@ -282,9 +289,7 @@ export class SummaryRead {
   }
 
   private messageTo(contact: Contact): SummaryMessage {
-    if (isOwner(contact)) return this.message;
-    this.ofHints ??= { kind: 'summary', request: { ...this.message.request, ofHints: true } };
-    return this.ofHints;
+    return isOwner(contact) ? this.message : { ...this.message, ofHints: true };
   }
 }
 

@@ -1,26 +1,42 @@
-/** How the messages of a write reach this node and others. */
+/** How the messages of writes reach this node and others. */
 
+import type { ByteReader, ByteWriter } from '../../../core/bytes.ts';
 import { addDots, dotsIn, subtract } from '../../../core/causality/dot-set.ts';
 import { canMergeDelta } from '../../../core/causality/partial-container.ts';
 import { dotsOfSiblings } from '../../../core/causality/sibling-list.ts';
 import { readSummary } from '../../../core/contexts/key-summary.ts';
 import { HedgeDelay, WRITES } from '../../../core/hedging/hedge-delay.ts';
+import type { MemberNumber, NodeId } from '../../../core/ids.ts';
 import { invariant } from '../../../core/invariant.ts';
 import { messageOf, StoreError } from '../../../platform/contracts/errors.ts';
+import { type CallBatcher, nextOutcome } from '../../../platform/rpc/call-batcher.ts';
 import { mayBeDeleted } from '../../replica/deleted-buckets.ts';
 import { readBehindReply, writeHintRequest } from '../../replica/hints/hint-messages.ts';
 import type { MissedWrite } from '../../replica/hints/hint-store.ts';
-import { writeSummaryRequest } from '../../replica/messages/key-summaries.ts';
+import { type SummaryRequest, writeSummaryRequest } from '../../replica/messages/key-summaries.ts';
 import { readLackingWrites, writeReplicateRequest } from '../../replica/messages/replicate.ts';
 import type { Channel, LocalChannel } from '../driver/channel.ts';
+import { failureOfCall, failureOfError } from '../driver/exchange.ts';
+import { ByPlace, firstOf, type Placed } from './by-place.ts';
 import { DeltaRelay } from './delta-relay.ts';
-import { checkInTime, type RefreshDeps, storeWhenCurrent } from './key-refresh.ts';
+import { type RefreshDeps, storeLane } from './key-refresh.ts';
+import { purposeOf } from './read-before-write.ts';
 import type { StoreDeps } from './store-here.ts';
 import { readStoreReply, writeStoreRequest } from './store-message.ts';
-import type { WriteChannels, WriteMessage, WriteReply } from './write-messages.ts';
+import type {
+  StoredWrite,
+  StoreMessage,
+  SummaryMessage,
+  SummaryReader,
+  WriteChannels,
+  WriteMessage,
+  WriteReplies,
+  WriteReply,
+} from './write-messages.ts';
 
-type ChannelOf<Kind> = Channel<Extract<WriteMessage, { kind: Kind }>, WriteReply>;
-type LocalChannelOf<Kind> = LocalChannel<Extract<WriteMessage, { kind: Kind }>, WriteReply>;
+type MessageOf<Kind> = Extract<WriteMessage, { kind: Kind }>;
+type ChannelOf<Kind> = Channel<MessageOf<Kind>, WriteReplies>;
+type LocalChannelOf<Kind> = LocalChannel<MessageOf<Kind>, WriteReplies>;
 
 const ACK: WriteReply = { kind: 'ack' };
 /** Batches and values above this size take longer, so they have a hedge delay of their own. */
@@ -44,58 +60,143 @@ export function writeChannels(deps: RefreshDeps): WriteChannels {
 
 function isBulk(message: WriteMessage): boolean {
   if (message.kind !== 'store') return false;
-  const { change } = message.write;
+  const { change } = firstOf(message.entries).write;
   return message.isBatched || (change.kind === 'put' && change.value.length > BULK_BYTES);
 }
 
+/** How one write of a message is sent, and how the reply for it is read. */
+interface EntryCodec<Message extends WriteMessage> {
+  encode(out: ByteWriter, entry: Message['entries'][number], message: Message): void;
+  decode(body: ByteReader, entry: Message['entries'][number], message: Message, from: NodeId): WriteReply;
+}
+
+/** A lane's message is a batch of requests, and that of a single write is an ordinary one. */
+function remote<Message extends WriteMessage>(
+  batcher: CallBatcher,
+  codec: EntryCodec<Message>,
+): Pick<Channel<Message, WriteReplies>, 'encode' | 'call' | 'decode'> {
+  return {
+    encode(out, message) {
+      const { entries } = message;
+      if (entries.length === 1) return codec.encode(out, firstOf<Message['entries'][number]>(entries), message);
+      for (const entry of entries) {
+        const start = out.beginBytes();
+        codec.encode(out, entry, message);
+        out.endBytes(start);
+      }
+    },
+    call(to, body, timeoutMs, done, { entries: { length } }) {
+      if (length === 1) batcher.call(to, body, timeoutMs, done);
+      else batcher.callAll(to, body, length, timeoutMs, done);
+    },
+    decode: (body, message, from) =>
+      ByPlace.of<Message['entries'][number], WriteReply>(message.entries, (entry) => {
+        if (message.entries.length === 1) return codec.decode(body, entry, message, from);
+        const outcome = nextOutcome(body);
+        if (outcome.kind !== 'reply') return { kind: 'failed', failure: failureOfCall(outcome) };
+        try {
+          return codec.decode(outcome.body, entry, message, from);
+        } catch (error) {
+          return failedWith(error);
+        }
+      }),
+  };
+}
+
+/** Errors: the given one, if it is a bug. */
+function failedWith(error: unknown): WriteReply {
+  const failure = failureOfError(error);
+  if (failure === undefined) throw error;
+  return { kind: 'failed', failure };
+}
+
+const acknowledged = (entries: readonly Placed[]): WriteReplies => ByPlace.of(entries, () => ACK);
+
 const summaryChannel = ({ summaries, batched }: StoreDeps): ChannelOf<'summary'> => ({
   hedge: new HedgeDelay(WRITES),
-  local: ({ request }, _, listener) => listener.done({ kind: 'summary', summary: summaries.of(request) }),
-  encode: (out, { request }) => writeSummaryRequest(out, request),
-  call: (to, body, timeoutMs, done) => batched.summary.call(to, body, timeoutMs, done),
-  decode: (body) => ({ kind: 'summary', summary: readSummary(body) }),
+  local({ entries, ofHints }, _, listener) {
+    const replyFor = (entry: SummaryReader): WriteReply => {
+      try {
+        return { kind: 'summary', summary: summaries.of(summaryRequestOf(entry, ofHints)) };
+      } catch (error) {
+        return failedWith(error);
+      }
+    };
+    listener.done(ByPlace.of(entries, replyFor));
+  },
+  ...remote<SummaryMessage>(batched.summary, {
+    encode: (out, entry, { ofHints }) => writeSummaryRequest(out, summaryRequestOf(entry, ofHints)),
+    decode: (body) => ({ kind: 'summary', summary: readSummary(body) }),
+  }),
 });
 
-const storeChannel = (deps: RefreshDeps, channels: WriteChannels): ChannelOf<'store'> => ({
-  hedge: new HedgeDelay(WRITES),
-  local(message, timeoutMs, listener) {
-    checkInTime(deps, timeoutMs);
-    storeWhenCurrent(deps, channels, message, timeoutMs, listener);
-  },
-  encode: writeStoreRequest,
-  call: (to, body, timeoutMs, done, { isBatched }) =>
-    deps.batched.store[isBatched ? 'call' : 'callAlone'](to, body, timeoutMs, done),
-  decode: (body, { view }) => readStoreReply(body, view),
-});
+function summaryRequestOf({ task: { write, firstSentMs } }: SummaryReader, ofHints: boolean): SummaryRequest {
+  const { epoch, partition, key, change, idempotencyKey: name } = write;
+  return { epoch, partition, key, purpose: purposeOf(change), name, firstSentMs, ofHints };
+}
+
+function storeChannel(deps: RefreshDeps, channels: WriteChannels): ChannelOf<'store'> {
+  const { store: batcher } = deps.batched;
+  const { encode, call, decode } = remote<StoreMessage>(batcher, {
+    encode: (out, { write }, { mode }) => writeStoreRequest(out, { write, mode }),
+    decode: (body, _, { view }) => readStoreReply(body, view),
+  });
+  return {
+    hedge: new HedgeDelay(WRITES),
+    local(message, timeoutMs, listener) {
+      const replies: WriteReplies = new ByPlace();
+      storeLane(deps, channels, message, message.entries, timeoutMs, {
+        replied: (entry, reply) => replies.set(entry, reply),
+        failed(entry, error) {
+          // After a refresh, nothing would catch the error of a bug.
+          if (message.entries.length === 1) listener.failed(error);
+          else replies.set(entry, failedWith(error));
+        },
+        ended() {
+          if (replies.find(firstOf(message.entries)) !== undefined) listener.done(replies);
+        },
+      });
+    },
+    encode,
+    call(to, body, timeoutMs, done, message) {
+      if (message.isBatched) call(to, body, timeoutMs, done, message);
+      else batcher.callAlone(to, body, timeoutMs, done, message.entries.length);
+    },
+    decode,
+  };
+}
 
 const replicateChannel = (deps: StoreDeps, relay: DeltaRelay): ChannelOf<'replicate'> => ({
   abandonsSuspects: true,
   local: notToSelf,
-  encode: (out, { request }) => writeReplicateRequest(out, request),
-  call: (to, body, timeoutMs, done) => deps.batched.replicate.call(to, body, timeoutMs, done),
   measured: (_, tookMs, nowMs, from) => deps.latencies.record('writes', from, tookMs, nowMs),
-  decode(body, message, from) {
-    if (body.remaining === 0) return ACK;
-    const { request } = message;
-    // An owner that got a delta names all writes of the partition that it lacks.
-    const lacking = readLackingWrites(body);
-    const ofKey = deps.replicas.of(request.partition).dotLog.writesTo(request.key, lacking);
-    return ofKey?.length === 0 ? ACK : { kind: 'behind', deltas: relay.deltasFor(from, message, lacking) };
-  },
+  ...remote<MessageOf<'replicate'>>(deps.batched.replicate, {
+    encode: (out, { request }) => writeReplicateRequest(out, request),
+    decode(body, { request }, { isCatchUp }, from) {
+      if (body.remaining === 0) return ACK;
+      // An owner that got a delta names all writes of the partition that it lacks.
+      const lacking = readLackingWrites(body);
+      const ofKey = deps.replicas.of(request.partition).dotLog.writesTo(request.key, lacking);
+      return ofKey?.length === 0 ? ACK : { kind: 'behind', deltas: relay.deltasFor(from, request, isCatchUp, lacking) };
+    },
+  }),
 });
 
 const hintChannel = (deps: StoreDeps, relay: DeltaRelay): ChannelOf<'hint'> => ({
   local: notToSelf,
-  encode: (out, { request }) => writeHintRequest(out, request),
-  call: (to, body, timeoutMs, done) => deps.batched.hint.call(to, body, timeoutMs, done),
-  decode: (body, message, from) =>
-    body.remaining === 0 ? ACK : { kind: 'behind', deltas: relay.deltasFor(from, message, readBehindReply(body)) },
+  ...remote<MessageOf<'hint'>>(deps.batched.hint, {
+    encode: (out, { request }) => writeHintRequest(out, request),
+    decode(body, { request }, { isCatchUp }, from) {
+      if (body.remaining === 0) return ACK;
+      return { kind: 'behind', deltas: relay.deltasFor(from, request, isCatchUp, readBehindReply(body)) };
+    },
+  }),
 });
 
 const flushChannel = (deps: StoreDeps): LocalChannelOf<'flush'> => ({
-  local({ sequence, durability }, _, listener) {
+  local({ entries, sequence, durability }, _, listener) {
     deps.store.durable(sequence, durability).then(
-      () => listener.done(ACK),
+      () => listener.done(acknowledged(entries)),
       (error: unknown) => listener.failed(new StoreError('storage-failed', messageOf(error))),
     );
   },
@@ -105,24 +206,33 @@ const flushChannel = (deps: StoreDeps): LocalChannelOf<'flush'> => ({
 });
 
 const confirmChannel = ({ replicas }: StoreDeps): LocalChannelOf<'confirm'> => ({
-  local({ key, dots }, _, listener) {
-    replicas.confirmed.add(key, dots);
-    listener.done(ACK);
+  local({ entries }, _, listener) {
+    for (const { write, written } of entries)
+      if (written.unconfirmed.length > 0) replicas.confirmed.add(write.key, written.unconfirmed);
+    listener.done(acknowledged(entries));
   },
 });
 
 const keepChannel = (deps: StoreDeps): LocalChannelOf<'keep'> => ({
-  local(message, _, listener) {
-    const { owner, address } = message;
-    if (!mayBeDeleted(deps.currentView(), address)) deps.hints.addOptional(owner, address, missedWrite(deps, message));
-    listener.done(ACK);
+  local({ entries, owner }, _, listener) {
+    const keep = (entry: StoredWrite): WriteReply => {
+      try {
+        if (!mayBeDeleted(deps.currentView(), entry.write))
+          deps.hints.addOptional(owner, entry.write, missedWrite(deps, owner, entry));
+        return ACK;
+      } catch (error) {
+        return failedWith(error);
+      }
+    };
+    listener.done(ByPlace.of(entries, keep));
   },
 });
 
 /** This node's hint lacks the operations of other coordinators. Without their deltas, it would need the whole value. */
 function missedWrite(
   { hints, replicas }: StoreDeps,
-  { owner, address, written }: Extract<WriteMessage, { kind: 'keep' }>,
+  owner: MemberNumber,
+  { write: address, written }: StoredWrite,
 ): MissedWrite {
   const { filled, delta, sentDots } = written;
   if (delta === undefined || !replicas.deltas.areKeptFor(filled)) return written;

@@ -15,6 +15,8 @@ import { MembershipView } from '../../membership/membership-view.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
 import type { Failed } from '../driver/machine.ts';
 import { RequestPlans } from '../routing/request-plan.ts';
+import { ByPlace, firstOf } from './by-place.ts';
+import { LaneWrite } from './lane-write.ts';
 import { WriteMachine } from './write-machine.ts';
 import type { WriteEvent, WriteMessage } from './write-messages.ts';
 import { policyOf } from './write-policy.ts';
@@ -61,21 +63,21 @@ class Put {
         summaries: { timestampAfter: () => OWN_TIMESTAMP },
         isSuspect: (node) => this.suspects.has(node),
       },
-      {
-        write,
-        policy: policyOf(write, isLww),
-        view,
-        zone: first?.zone ?? '',
-        isBatched: false,
-        isForwarded: false,
-        arrivedAt: NO_TIMESTAMP,
-        batchSize: 0,
-        isLww,
-        isRankedDelete: false,
-        r,
-        readAt: undefined,
-        timeoutMs: 2000,
-      },
+      [
+        new LaneWrite({
+          write,
+          policy: policyOf(write, isLww),
+          view,
+          zone: first?.zone ?? '',
+          isForwarded: false,
+          arrivedAt: NO_TIMESTAMP,
+          batchSize: 0,
+          isLww,
+          isRankedDelete: false,
+          r,
+          readAt: undefined,
+        }),
+      ],
     );
   }
 
@@ -96,11 +98,10 @@ class Put {
       mayHaveForgotten: false,
       isPartial: false,
     };
-    return this.play({
-      kind: 'reply',
-      ...this.replyOf(node),
-      reply: { kind: 'summary', summary: { ...summary, ...more } },
-    });
+    const { from, message, ms } = this.replyOf(node);
+    const kind = message.kind === 'store' ? 'objection' : 'summary';
+    const reply = ByPlace.of([{ place: 0 }], () => ({ kind, summary: { ...summary, ...more } }) as const);
+    return this.play({ kind: 'reply', from, message, ms, reply });
   }
 
   fails(node: string, more: Partial<Failed<WriteMessage>> = {}): string[] {
@@ -118,7 +119,7 @@ class Put {
       if (effect.kind !== 'send') return effect.kind === 'hedge' || effect.kind === 'wait' ? [] : effect.kind;
       const { to, message } = effect;
       this.sent.set(to, message);
-      if (message.kind === 'store') this.stored.push(message.write);
+      if (message.kind === 'store') this.stored.push(firstOf(message.entries).write);
       return `${message.kind === 'store' ? message.mode : message.kind} ${to}`;
     });
   }

@@ -1,44 +1,42 @@
 import type { DotSet } from '../../../core/causality/dot-set.ts';
-import { NO_TIMESTAMP } from '../../../core/causality/timestamp.ts';
 import type { KeySummary } from '../../../core/contexts/key-summary.ts';
 import type { NodeId } from '../../../core/ids.ts';
-import { invariant } from '../../../core/invariant.ts';
 import { requiredBy } from '../../../core/quorum/quorum-spec.ts';
 import { ALL_ZONES } from '../../../core/versions/version.ts';
 import { type ErrorDetails, StoreError } from '../../../platform/contracts/errors.ts';
-import type { HybridClock } from '../../replica/hybrid-clock.ts';
-import type { KeySummaries } from '../../replica/messages/key-summaries.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
-import { type Failed, type Failure, type Machine, NO_EFFECTS, type Replied } from '../driver/machine.ts';
+import { type Failed, type Failure, type LaneMachine, NO_EFFECTS, type Replied } from '../driver/machine.ts';
 import { whyFailed } from '../node-failures.ts';
 import { type RequestPlan, type RequestPlans, requirementsOf } from '../routing/request-plan.ts';
-import { isAheadOfRetries, mayLackReceipts, withFields, withReceiptMissing, withSummary } from './read-before-write.ts';
+import { ByPlace, firstOf } from './by-place.ts';
+import type { LaneWrite, TimestampSource } from './lane-write.ts';
+import { mayLackReceipts } from './read-before-write.ts';
 import { ReplicationMachine } from './replication-machine.ts';
 import { StoreAttempts } from './store-attempts.ts';
 import { majorityFor, SummaryRead } from './summary-read.ts';
+import { isUsual, outcomeFor, replyOf } from './usual-replies.ts';
 import type {
-  AppliedWrite,
+  AppliedWrites,
   StoreMessage,
+  StoreMode,
   WriteEffects,
   WriteEvent,
   WriteMessage,
-  WriteReply,
+  WriteReplies,
   WriteTask,
 } from './write-messages.ts';
 import { policyOf } from './write-policy.ts';
 
 /** What the machine may ask of its node. */
-export interface WriteQueries {
+export interface WriteQueries extends TimestampSource {
   readonly self: NodeId;
   readonly plans: Pick<RequestPlans, 'plan'>;
-  readonly hlc: Pick<HybridClock, 'next'>;
-  readonly summaries: Pick<KeySummaries, 'timestampAfter'>;
   readonly isSuspect: (node: NodeId) => boolean;
 }
 
 type State =
   | { readonly name: 'reading' | 'confirming'; readonly read: SummaryRead }
-  | { readonly name: 'storing'; readonly mode: StoreMessage['mode'] }
+  | { readonly name: 'storing'; readonly mode: StoreMode }
   | { readonly name: 'replicating'; readonly replication: ReplicationMachine }
   | { readonly name: 'ended' };
 
@@ -58,8 +56,8 @@ const TOO_FEW_OWNERS: Failure = {
 };
 
 /**
- * A PUT, DELETE or CRDT operation at the node that has received it, or a forwarded operation that reads for its receipt.
- * Its states, and the modes in which it stores:
+ * A lane of puts, deletes, touches or CRDT operations at the node that has received them, or a forwarded operation that
+ * reads for its receipt. Each write has its own context and timestamp, and all share the state. The states, and the modes in which it stores:
  *
  * ```
  * blind write     reading -> (confirming) -> storing final     -> replicating if this node stores it, else ended
@@ -83,13 +81,12 @@ const TOO_FEW_OWNERS: Failure = {
  *   key's type (./key-refresh.ts). The machine sees only a later reply.
  * - `replicating`: this node has stored it, and {@link ReplicationMachine} does the rest.
  */
-export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWrite> {
+export class WriteMachine implements LaneMachine<WriteMessage, WriteReplies, AppliedWrites, LaneWrite> {
   private state: State = { name: 'storing', mode: 'tentative' };
-  /** The client's write, with the context and timestamp that it has been given since. */
-  write: WriteToStore;
   private attempts = new StoreAttempts();
   private hasRead = false;
   private lastRead: SummaryRead | undefined;
+  private reads = 0;
   /** How many other nodes have replied to a read that found no receipt: see {@link WriteMachine.mustConfirm}. */
   private unconfirmedReplies = 0;
   /** The merged context of the majority that an operation has read for its receipt. */
@@ -98,17 +95,33 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
   private isStampedByOwner = false;
   /** The write's `r` has asked for less than a majority. */
   private hasChosenMinority = false;
-  /** For metrics only: the write wanted the summaries of a majority, and went on without. */
-  hasMissedMajority = false;
-  /** How many fallbacks have stood in for owners in the read. */
-  readFallbacks = 0;
-  hedges = 0;
 
   constructor(
     private readonly queries: WriteQueries,
-    private task: WriteTask,
-  ) {
-    this.write = task.write;
+    private readonly writes: readonly LaneWrite[],
+  ) {}
+
+  isUsual(replies: WriteReplies, write: LaneWrite): boolean {
+    return isUsual(replies.get(write));
+  }
+
+  copyFor(writes: readonly LaneWrite[]): WriteMachine {
+    const lastRead = this.lastRead?.copyFor(writes);
+    let { state } = this;
+    if ('read' in state && lastRead !== undefined) state = { ...state, read: lastRead };
+    if ('replication' in state) state = { ...state, replication: state.replication.copyFor(writes) };
+    const copy = new WriteMachine(this.queries, writes);
+    Object.assign(copy, this, { writes, state, lastRead, attempts: this.attempts.copy() });
+    return copy;
+  }
+
+  /** The first write stands for all in what they have in common: owners, quorums and policy. */
+  private get task(): WriteTask {
+    return firstOf(this.writes).task;
+  }
+
+  private get write(): WriteToStore {
+    return firstOf(this.writes).write;
   }
 
   step(event: WriteEvent): WriteEffects {
@@ -141,23 +154,28 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     return this.task.policy.isRanked && this.write.attempt === 'retry';
   }
 
-  private onReply({ from, message, reply, ms }: Replied<WriteMessage, WriteReply>): WriteEffects {
+  private onReply(event: Replied<WriteMessage, WriteReplies>): WriteEffects {
+    const { from, message, reply: replies, ms } = event;
+    const outcome = outcomeFor(firstOf(this.writes), event);
+    if (outcome.kind === 'failure') return this.onFailure(outcome);
+    const { reply } = outcome;
+    if (message.kind !== 'store') {
+      const read = this.readOf(message);
+      if (read === undefined) return NO_EFFECTS;
+      if (reply.kind === 'summary' && reply.summary.hasWrite) return this.store('repeat', from);
+      read.replied(from, replies);
+      return this.continueRead(read);
+    }
+    if (reply.kind === 'objection') return this.onObjection(from, reply.summary);
+    if (reply.kind === 'send alone') return [{ kind: 'send', to: from, message: { ...message, entries: this.writes } }];
     if (reply.kind === 'applied') {
       this.state = ENDED;
-      return [{ kind: 'respond', result: reply.applied }];
+      return [{ kind: 'respond', result: ByPlace.of(this.writes, (one) => replyOf('applied', replies, one).applied) }];
     }
-    if (reply.kind === 'stored' && message.kind === 'store') {
-      const replication = new ReplicationMachine(message, reply, ms);
-      this.state = { name: 'replicating', replication };
-      return replication.step({ kind: 'start' });
-    }
-    invariant(reply.kind === 'summary', 'only a replication is acknowledged');
-    if (message.kind === 'store') return this.onObjection(from, reply.summary);
-    const read = this.readOf(message);
-    if (read === undefined) return NO_EFFECTS;
-    if (reply.summary.hasWrite) return this.store('repeat', from);
-    read.replied(from, reply.summary);
-    return this.continueRead(read);
+    const stored = this.writes.map((one) => replyOf('stored', replies, one));
+    const replication = new ReplicationMachine(message, stored, ms);
+    this.state = { name: 'replicating', replication };
+    return replication.step({ kind: 'start' });
   }
 
   private onFailure(failure: Failed<WriteMessage>): WriteEffects {
@@ -170,7 +188,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     attempts.failed(failure.from, failure);
     if (failure.cause === 'stale-timestamp' && this.write.idempotencyKey === undefined && !attempts.mayHaveStored) {
       this.isStampedByOwner = true;
-      this.write = withFields(this.write, { timestamp: undefined });
+      for (const one of this.writes) one.amend({ timestamp: undefined });
       attempts.forget(failure.from);
       return this.store('final');
     }
@@ -185,16 +203,14 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
    * read-before-write). No copy of this write was stored, so it may take another context (rule hedge-same-write).
    */
   private restartWithMajority(): WriteEffects {
-    const { write } = this.task;
-    this.task = { ...this.task, r: majorityFor(write.w).total };
-    this.write = write;
+    for (const one of this.writes) one.restartWith(majorityFor(one.write.w).total);
     this.attempts = new StoreAttempts();
     this.hasChosenMinority = false;
     return this.readSummaries('reading');
   }
 
   private readSummaries(name: 'reading' | 'confirming'): WriteEffects {
-    const read = new SummaryRead(this.task, this.readPlan);
+    const read = new SummaryRead(this.writes, this.readPlan, ++this.reads);
     this.state = { name, read };
     this.lastRead = read;
     return this.continueAndHedge(read);
@@ -245,9 +261,11 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
 
   private onMajority(read: SummaryRead): WriteEffects {
     const { write, view, zone, policy } = this.task;
-    const { summary, wanted: majority } = read;
-    this.adopt(summary, majority.of.length === view.servingOwnersOf(write.partition).length ? ALL_ZONES : zone);
-    if (policy.readsForReceipt) this.majorityContext = summary.context;
+    const { wanted: majority } = read;
+    const majorityZone = majority.of.length === view.servingOwnersOf(write.partition).length ? ALL_ZONES : zone;
+    for (const one of this.writes) one.adopt(read.summaryOf(one), majorityZone, this.attempts.mayHaveStored);
+    this.hasRead = true;
+    if (policy.readsForReceipt) this.majorityContext = read.summaryOf(firstOf(this.writes)).context;
     if ((policy.mayBeRetry || policy.readsForReceipt) && majority.total > 1)
       this.unconfirmedReplies = read.remoteReplies(this.queries.self);
     return this.store('final');
@@ -270,33 +288,16 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     return this.readSummaries('confirming');
   }
 
-  /**
-   * The write gets a new timestamp, because the replies may have aged while it waited in vain for a majority. A first
-   * attempt ranks by its arrival, so that it loses to a retry that has overtaken it, and to what has replaced that.
-   */
-  private onMinority({ summary, wantsMinority, fallbackReplies }: SummaryRead): WriteEffects {
-    this.readFallbacks = Math.max(this.readFallbacks, fallbackReplies);
-    const timestamp = this.queries.summaries.timestampAfter(this.write.key, summary.timestamp);
-    this.adopt({ ...summary, timestamp }, undefined);
-    const { policy, write, arrivedAt } = this.task;
-    if (policy.isRanked && write.context === undefined && isAheadOfRetries(this.task, summary))
-      this.write = withFields(this.write, { rank: arrivedAt });
-    this.hasChosenMinority = wantsMinority;
-    this.hasMissedMajority = !wantsMinority;
-    return this.store('final');
-  }
-
-  /**
-   * A tentative copy that was forwarded before the read may have been stored. All copies must have the same context and
-   * timestamp (rule hedge-same-write), so the write then takes only the receipts. An operation is the exception: the
-   * timestamp of each copy is that of its coordinator's read.
-   */
-  private adopt(summary: KeySummary, majorityZone: string | undefined): void {
-    const { task, attempts } = this;
-    const read = withSummary(task, summary, majorityZone);
-    const write = attempts.mayHaveStored ? withFields(this.write, { receipts: read.receipts }) : read;
-    this.write = withReceiptMissing(task, write, summary, majorityZone);
+  /** Each write gets a new timestamp, because the replies may have aged while it waited in vain for a majority. */
+  private onMinority(read: SummaryRead): WriteEffects {
+    for (const one of this.writes) {
+      const summary = read.summaryOf(one);
+      const timestamp = this.queries.summaries.timestampAfter(one.write.key, summary.timestamp);
+      one.adoptMinority({ ...summary, timestamp }, read, this.attempts.mayHaveStored);
+    }
     this.hasRead = true;
+    this.hasChosenMinority = read.wantsMinority;
+    return this.store('final');
   }
 
   /** An owner has found that a write which has read nothing would lose receipts, or lose to an earlier LWW write. */
@@ -306,11 +307,11 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     if (state.name !== 'storing') return NO_EFFECTS;
     if (state.mode !== 'tentative') return this.store(state.mode);
     if (mayLackReceipts(this.write)) return this.readSummaries('reading');
-    if (!attempts.mayHaveStored) this.write = withFields(this.write, { timestamp: summary.timestamp });
+    if (!attempts.mayHaveStored) firstOf(this.writes).amend({ timestamp: summary.timestamp });
     return this.store('final');
   }
 
-  private onLateStore(mode: StoreMessage['mode']): WriteEffects {
+  private onLateStore(mode: StoreMode): WriteEffects {
     if (!this.isForwardedOnce(mode)) return this.hedgeStore(mode);
     const [coordinator] = this.attempts.silent;
     if (coordinator === undefined || coordinator === this.queries.self) return NO_EFFECTS;
@@ -319,34 +320,36 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     return this.fail();
   }
 
-  private hedgeStore(mode: StoreMessage['mode']): WriteEffects {
+  private hedgeStore(mode: StoreMode): WriteEffects {
     const to = this.isHedged && this.attempts.silent.length > 0 ? this.nextCoordinator(mode) : undefined;
     if (to === undefined) return NO_EFFECTS;
-    this.hedges++;
+    for (const one of this.writes) one.hedges++;
     return this.store(mode, to);
   }
 
-  private store(mode: StoreMessage['mode'], to = this.nextCoordinator(mode)): WriteEffects {
-    const { view, zone, isBatched, policy } = this.task;
+  private store(mode: StoreMode, to = this.nextCoordinator(mode)): WriteEffects {
+    const { view, zone, batchSize, policy } = this.task;
     this.state = { name: 'storing', mode };
     if (to === undefined) return this.attempts.silent.length > 0 ? NO_EFFECTS : this.fail();
     const isLocal = to === this.queries.self;
     if (mode !== 'repeat' && isLocal && policy.readsForReceipt && !this.hasRead) return this.readSummaries('reading');
     if (mode === 'final' && this.mustConfirm(isLocal)) return this.confirm();
-    if (!isLocal) this.write = this.forwarded();
+    if (!isLocal && !this.isStampedByOwner) for (const one of this.writes) one.fixTimestamp(this.queries);
     this.attempts.asked(to);
-    const { write, majorityContext } = this;
-    const message: StoreMessage = { kind: 'store', write, mode, view, zone, isBatched, majorityContext };
+    const { writes: entries, write, majorityContext } = this;
+    // Returned values may be large: each has a message of its own.
+    const isBatched = batchSize > 0 && !write.returnValue;
+    const message: StoreMessage = { kind: 'store', entries, mode, view, zone, isBatched, majorityContext };
     const send = { kind: 'send', to, message } as const;
     if (isLocal) return [send];
     if (this.isForwardedOnce(mode)) return [send, AWAIT_COORDINATOR];
     // An increment that two owners store leaves receipts that stay long after their expiry.
     const isCostly = write.change.kind === 'operate' && write.change.operation.type === 'counter';
-    return [send, { kind: 'hedge', message, earlier: this.hedges, isCostly }];
+    return [send, { kind: 'hedge', message, earlier: firstOf(entries).hedges, isCostly }];
   }
 
   /** A write that was forwarded to this node goes on only to one that has its receipt, which stores nothing new. */
-  private nextCoordinator(mode: StoreMessage['mode']): NodeId | undefined {
+  private nextCoordinator(mode: StoreMode): NodeId | undefined {
     const { attempts, write } = this;
     const { self } = this.queries;
     if (this.task.isForwarded && mode !== 'repeat') return attempts.wasAsked(self) ? undefined : self;
@@ -360,7 +363,7 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
    * An owner that wakes from a pause suspects the others for a moment, and refuses what was forwarded to it meanwhile.
    * No hedge serves such a put, so the next owner gets it.
    */
-  private isDecided(mode: StoreMessage['mode']): boolean {
+  private isDecided(mode: StoreMode): boolean {
     const { decision } = this.attempts;
     if (decision?.code !== 'quorum-impossible') return decision !== undefined;
     return !this.isForwardedOnce(mode) || this.attempts.wasAsked(this.queries.self);
@@ -375,29 +378,14 @@ export class WriteMachine implements Machine<WriteMessage, WriteReply, AppliedWr
     return undefined;
   }
 
-  /**
-   * Fixes the timestamp, so that it is the same in all copies, however late an owner stores one. The late copy of a CRDT
-   * operation then does not undo a later change of the expiry.
-   */
-  private forwarded(): WriteToStore {
-    const { write, queries } = this;
-    const { policy, arrivedAt, readAt = NO_TIMESTAMP } = this.task;
-    if (policy.readsForReceipt) return withFields(write, { timestamp: write.timestamp ?? arrivedAt });
-    if (this.isStampedByOwner || !(policy.isRepeatable || policy.isRanked)) return write;
-    // Under LWW, `timestampAfter` may be far in the past. An owner rejects that in a put, but not in an operation.
-    if (write.change.kind === 'operate')
-      return withFields(write, { timestamp: write.timestamp ?? queries.hlc.next(readAt) });
-    return withFields(write, { timestamp: write.timestamp ?? queries.summaries.timestampAfter(write.key, readAt) });
-  }
-
   /** Whether several coordinators may get the write. */
-  private isRepeatable(mode: StoreMessage['mode']): boolean {
+  private isRepeatable(mode: StoreMode): boolean {
     const { policy } = this.task;
     return policy.isRanked ? !this.isForwardedOnce(mode) : policy.isRepeatable && !this.isStampedByOwner;
   }
 
   /** Each coordinator would give such a put a dot of its own. A repetition stores nothing new. */
-  private isForwardedOnce(mode: StoreMessage['mode']): boolean {
+  private isForwardedOnce(mode: StoreMode): boolean {
     return this.task.policy.isRanked && mode !== 'repeat';
   }
 

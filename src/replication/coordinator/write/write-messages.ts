@@ -1,4 +1,4 @@
-/** The messages of a write to an eventual bucket, as its machines see them. */
+/** The messages of writes to eventual buckets, as their machines see them. */
 
 import type { Container } from '../../../core/causality/container.ts';
 import type { Dot } from '../../../core/causality/dot.ts';
@@ -7,22 +7,43 @@ import type { HintedWrites } from '../../../core/causality/hinted-writes.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
 import type { KeySummary } from '../../../core/contexts/key-summary.ts';
 import type { SumState } from '../../../core/crdt/sum-states.ts';
-import type { MemberNumber, ObjectKey } from '../../../core/ids.ts';
+import type { MemberNumber } from '../../../core/ids.ts';
 import type { QuorumLevel } from '../../../core/quorum/quorum-spec.ts';
 import type { Durability, Sequence } from '../../../platform/contracts/ports.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
-import type { KeyAddress } from '../../replica/messages/key-address.ts';
-import type { SummaryRequest } from '../../replica/messages/key-summaries.ts';
 import type { LocalWrite } from '../../replica/replicas.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
 import type { HintRequest, ReplicateRequest } from '../../replica/writes/replicated-write.ts';
 import type { QuorumReport } from '../api.ts';
 import type { Channels } from '../driver/channel.ts';
-import type { Effect, RequestEvent } from '../driver/machine.ts';
+import type { Effect, Failure, RequestEvent } from '../driver/machine.ts';
 import type { MemberTally, RequestPlan } from '../routing/request-plan.ts';
+import type { ByPlace, Placed } from './by-place.ts';
 import type { WritePolicy } from './write-policy.ts';
 
-export interface WriteTask extends Pick<StoreMessage, 'write' | 'view' | 'zone' | 'isBatched'> {
+/** What the node that stores a write must know beside it. */
+export interface StoreTerms {
+  /**
+   * - `final`: the write is stored as it is.
+   * - `tentative`: nothing was read for the write. If it would drop receipts, or lose to an earlier LWW write, the
+   *   owner objects: it stores nothing, and replies with its summary.
+   * - `repeat`: the write was applied before. Only a node that has its receipt goes on, and stores nothing new.
+   */
+  readonly mode: StoreMode;
+  readonly view: MembershipView;
+  /** The zone of the node that received the client's request. */
+  readonly zone: string;
+  /** Only to this node: the merged context of a majority, if it has just read that for an operation. */
+  readonly majorityContext?: DotSet | undefined;
+}
+
+/** The index of a mode is its number in a message. */
+export const STORE_MODES = ['final', 'tentative', 'repeat'] as const;
+export type StoreMode = (typeof STORE_MODES)[number];
+
+export interface WriteTask extends Pick<StoreTerms, 'view' | 'zone'> {
+  /** As the client has sent it. */
+  readonly write: WriteToStore;
   readonly policy: WritePolicy;
   /** How many writes its batch has; 0 if it is in none. */
   readonly batchSize: number;
@@ -39,73 +60,83 @@ export interface WriteTask extends Pick<StoreMessage, 'write' | 'view' | 'zone' 
   readonly firstSentMs?: number | undefined;
   /** The timestamp in the client's `Causal-Context`. */
   readonly readAt: Timestamp | undefined;
-  readonly timeoutMs: number;
 }
 
+/** A write of a lane, with the context and timestamp that it has been given so far. */
+export interface PlacedWrite extends Placed {
+  readonly write: WriteToStore;
+}
+
+/** A write of a lane, as far as its read needs it. */
+export interface SummaryReader extends Placed {
+  readonly task: Pick<WriteTask, 'write' | 'policy' | 'zone' | 'r' | 'firstSentMs'>;
+}
+
+/** A message concerns all writes of its lane at the time. */
 export type WriteMessage =
   | SummaryMessage
   | StoreMessage
   | CopyMessage
-  /** Only to this node: waits until its own copy is durable. */
-  | { readonly kind: 'flush'; readonly sequence: Sequence; readonly durability: Durability; readonly asOwner: boolean }
-  /** Only to this node: a majority of the owners has acknowledged that these dots are replaced. */
-  | { readonly kind: 'confirm'; readonly key: ObjectKey; readonly dots: DotSet }
-  /** Only to this node: keeps the write for an owner that has not acknowledged it, if there is space. */
+  /** Only to this node: waits until its own copies are durable. */
   | {
-      readonly kind: 'keep';
-      readonly owner: MemberNumber;
-      readonly address: KeyAddress;
-      readonly written: LocalWrite;
-    };
-
-/** The stored write, for another owner or for a fallback. `isCatchUp`: that node has replied that it is behind. */
-export type CopyMessage =
-  | { readonly kind: 'replicate'; readonly request: ReplicateRequest; readonly isCatchUp?: boolean }
-  | { readonly kind: 'hint'; readonly request: HintRequest; readonly isCatchUp?: boolean };
+      readonly kind: 'flush';
+      readonly entries: readonly Placed[];
+      readonly sequence: Sequence;
+      readonly durability: Durability;
+      readonly asOwner: boolean;
+    }
+  /** Only to this node: a majority of the owners has acknowledged that their unconfirmed dots are replaced. */
+  | { readonly kind: 'confirm'; readonly entries: readonly StoredWrite[] }
+  /** Only to this node: keeps the writes for an owner that has not acknowledged them, if there is space. */
+  | { readonly kind: 'keep'; readonly entries: readonly StoredWrite[]; readonly owner: MemberNumber };
 
 export interface SummaryMessage {
   readonly kind: 'summary';
-  readonly request: SummaryRequest;
+  readonly entries: readonly SummaryReader[];
+  /** Tells the messages of one read from those of an earlier one. */
+  readonly round: number;
+  /** Asks a fallback for what its hints hold. */
+  readonly ofHints: boolean;
 }
 
-/** The index of a mode is its number in a message. */
-export const STORE_MODES = ['final', 'tentative', 'repeat'] as const;
-
-/** Asks a node to coordinate the write: to store it, and to replicate it. */
-export interface StoreMessage {
+/** Asks a node to coordinate the writes: to store them, and to replicate them. */
+export interface StoreMessage extends StoreTerms {
   readonly kind: 'store';
-  readonly write: WriteToStore;
-  /**
-   * - `final`: the write is stored as it is.
-   * - `tentative`: nothing was read for the write. If it would drop receipts, or lose to an earlier LWW write, the
-   *   owner objects: it stores nothing, and replies with its summary.
-   * - `repeat`: the write was applied before. Only a node that has its receipt goes on, and stores nothing new.
-   */
-  readonly mode: (typeof STORE_MODES)[number];
-  readonly view: MembershipView;
-  /** The zone of the node that received the client's request. */
-  readonly zone: string;
-  /** Whether the write may share its messages with others of a batch. */
+  readonly entries: readonly PlacedWrite[];
+  /** Whether other lanes of a batch may share the message. */
   readonly isBatched: boolean;
-  /** Only to this node: the merged context of a majority, if it has just read that for an operation. */
-  readonly majorityContext?: DotSet | undefined;
 }
 
+/** Stored writes, for another owner or for a fallback. `isCatchUp`: that node has replied that it is behind. */
+export type CopyMessage =
+  | { readonly kind: 'replicate'; readonly entries: readonly Copy<ReplicateRequest>[]; readonly isCatchUp: boolean }
+  | { readonly kind: 'hint'; readonly entries: readonly Copy<HintRequest>[]; readonly isCatchUp: boolean };
+
+export interface Copy<Request> extends Placed {
+  readonly request: Request;
+}
+
+/** What a node replies for one write. */
 export type WriteReply =
   | { readonly kind: 'summary'; readonly summary: KeySummary }
-  | StoredHere
+  | StoredWrite
+  /** The owner has stored nothing of a tentative write. */
+  | { readonly kind: 'objection'; readonly summary: KeySummary }
+  /** This node has stored nothing, because it must first wait for the write, or examine it. The others need not. */
+  | { readonly kind: 'send alone' }
   /** Another node has coordinated the write, and its quorum is met. */
   | { readonly kind: 'applied'; readonly applied: AppliedWrite }
   | { readonly kind: 'ack' }
   /** The receiver of a delta has missed earlier writes to the key. Without `deltas`, it needs the whole value. */
-  | { readonly kind: 'behind'; readonly deltas: HintedWrites | undefined };
+  | { readonly kind: 'behind'; readonly deltas: HintedWrites | undefined }
+  | { readonly kind: 'failed'; readonly failure: Failure };
 
 /** This node has stored the write, and has yet to replicate it. */
-export interface StoredHere {
+export interface StoredWrite extends PlacedWrite {
   readonly kind: 'stored';
   readonly written: LocalWrite;
   readonly plan: RequestPlan;
-  /** Counts the owners that are known to be lost already. */
+  /** Counts the owners that are known to be lost already. The writes of a lane share it, so it must not change. */
   readonly tally: MemberTally;
 }
 
@@ -121,6 +152,8 @@ export interface AppliedWrite {
   readonly quorum: QuorumReport;
 }
 
-export type WriteEvent = RequestEvent<WriteMessage, WriteReply>;
-export type WriteEffects = readonly Effect<WriteMessage, AppliedWrite>[];
-export type WriteChannels = Channels<WriteMessage, WriteReply>;
+export type WriteReplies = ByPlace<WriteReply>;
+export type AppliedWrites = ByPlace<AppliedWrite>;
+export type WriteEvent = RequestEvent<WriteMessage, WriteReplies>;
+export type WriteEffects = readonly Effect<WriteMessage, AppliedWrites>[];
+export type WriteChannels = Channels<WriteMessage, WriteReplies>;

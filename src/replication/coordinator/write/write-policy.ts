@@ -2,6 +2,7 @@
 
 import type { ClusterState } from '../../../core/cluster/cluster-state.ts';
 import { type Operation, onlyRemoves } from '../../../core/crdt/operation.ts';
+import { memoized } from '../../../core/memoized.ts';
 import { isBelowMajority } from '../../../core/quorum/quorum-spec.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
 
@@ -55,9 +56,15 @@ const TABLE = {
 
 type WriteKind = keyof typeof TABLE;
 
+const POLICIES = { plain: new Map<WriteKind, WritePolicy>(), keyed: new Map<WriteKind, WritePolicy>() };
+
+/** Writes of one kind get the same object, if both have an `Idempotency-Key` or both have none. */
 export function policyOf(write: WriteToStore, isLww: boolean): WritePolicy {
-  const row: Row = TABLE[kindOf(write, isLww)];
-  const isKeyed = write.idempotencyKey !== undefined;
+  const [kind, isKeyed] = [kindOf(write, isLww), write.idempotencyKey !== undefined];
+  return memoized(isKeyed ? POLICIES.keyed : POLICIES.plain, kind, () => policyIn(TABLE[kind], isKeyed));
+}
+
+function policyIn(row: Row, isKeyed: boolean): WritePolicy {
   const readsFirst = holds(row[0], isKeyed);
   return {
     readsFirst,

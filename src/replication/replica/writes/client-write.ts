@@ -57,7 +57,7 @@ export interface WriteToStore extends ForwardedWrite {
    */
   readonly isUnchecked?: boolean | undefined;
   /** A minority of the owners can acknowledge the write. Its coordinator decides that, so it is never sent. */
-  readonly isWeak?: boolean | undefined;
+  readonly mayEndAtMinority?: boolean | undefined;
   /** Default: `unknown`. */
   readonly attempt?: AttemptKind | undefined;
   /** Default: the timestamp. */

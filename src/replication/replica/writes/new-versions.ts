@@ -149,8 +149,9 @@ export class NewVersions {
     const own = this.receiptFor(write, dot, timestamp);
     if (own?.isRetry) this.requireRoomForRetry(write, before);
     const receipts = own === undefined ? inherited : [own, ...inherited];
-    const isHeir = majorityZone === undefined && !write.isWeak && !isLww && hasFormat(FIRST_WITH_RANKED_DELETES);
-    const replacedWinner = isHeir ? highestWinnerIn(replaced) : undefined;
+    const inheritsWinner =
+      majorityZone === undefined && !write.mayEndAtMinority && !isLww && hasFormat(FIRST_WITH_RANKED_DELETES);
+    const replacedWinner = inheritsWinner ? highestWinnerIn(replaced) : undefined;
     const isTombstone = change.kind === 'delete';
     const winnerRank = majorityZone === undefined ? replacedWinner?.rank : timestamp;
     const lifeMs = isTombstone ? tombstoneLifeMs(receipts, winnerRank) : ttlMs;
