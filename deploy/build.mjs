@@ -26,8 +26,6 @@ const COMMON_JS_BANNER = `'use strict';
 const { clearTimeout, setImmediate, setTimeout } = require('node:timers');
 const { TextDecoder } = require('node:util');
 const moduleUrl = require('node:url').pathToFileURL(__filename).href;`;
-const PROGRAM_BANNER = `import { createRequire as createPackageRequire } from 'node:module';
-const requirePackage = createPackageRequire(import.meta.url);`;
 
 // In a clone, each `npx quorate` runs the script `prepare`. That must not replace the files of running nodes.
 const isNpx = process.env.npm_command === 'exec' && process.env.npm_lifecycle_event === 'prepare';
@@ -37,7 +35,8 @@ const fingerprint = fingerprintOfInputs();
 if (existsSync(STAMP) && readFileSync(STAMP, 'utf8') === fingerprint) process.exit(0);
 
 // Imported only now, since a clone that is built may have no development dependencies any more.
-const { build } = await import('esbuild');
+const esbuild = await import('esbuild');
+const rolldown = await import('rolldown');
 
 rmSync('dist', { recursive: true, force: true });
 compile();
@@ -87,7 +86,7 @@ async function describeRoutes() {
  */
 async function convertToCommonJs() {
   const entries = Object.values(JSON.parse(readFileSync('package.json', 'utf8')).exports);
-  const { outputFiles } = await build({
+  const { outputFiles } = await esbuild.build({
     entryPoints: withImports(
       entries.map((entry) => entry.default),
       '.js',
@@ -126,7 +125,7 @@ function withImports(paths, extension) {
 
 /** Each file that a browser gets ends with the licences of the packages in it. */
 async function bundleUi() {
-  const { metafile } = await build({
+  const { metafile } = await esbuild.build({
     entryPoints: ['src/ui/page.tsx', 'src/ui/index.html'],
     outdir: 'dist/src/ui',
     bundle: true,
@@ -151,21 +150,26 @@ function noticeOf(folder) {
 
 /**
  * Replaces main.js by a bundle, because loading the modules one by one takes over a third of a node's start. Each
- * dynamic import gets a chunk, so a command still loads only what it needs. Chunks lie beside main.js for asset-url.ts.
+ * dynamic import gets a chunk, so a command still loads only what it needs.
+ *
+ * Why not esbuild? It turns each top-level `const` into a `var`, which V8 cannot fold. Rolldown in turn bundles no CSS.
  */
 async function bundleProgram() {
-  await build({
-    entryPoints: ['src/main.ts'],
-    outdir: 'dist/src',
-    bundle: true,
-    splitting: true,
-    chunkNames: 'main-[name]-[hash]',
-    sourcemap: true,
-    plugins: [requirePackages()],
-    banner: { js: PROGRAM_BANNER },
+  await rolldown.build({
+    input: 'src/main.ts',
     platform: 'node',
-    format: 'esm',
-    target: 'node20',
+    plugins: [requirePackages()],
+    transform: { target: 'node20' },
+    // V8 does not fold what one chunk imports from another.
+    optimization: { inlineConst: { mode: 'all' } },
+    output: {
+      dir: 'dist/src',
+      chunkFileNames: 'main-[name]-[hash].js',
+      topLevelVar: false,
+      minifyInternalExports: false,
+      comments: false,
+      sourcemap: true,
+    },
   });
   chmodSync('dist/src/main.js', 0o755);
 }
@@ -176,13 +180,19 @@ async function bundleProgram() {
  * A dynamic import stays one, for packages that are only ES modules.
  */
 function requirePackages() {
-  const namespace = 'required';
-  const setup = ({ onResolve, onLoad }) => {
-    onResolve({ filter: /^node:http$|^(@[\w-]+\/)?[\w-]+(\/|$)/ }, ({ path, kind }) => {
-      if (kind === 'entry-point') return undefined;
-      return kind === 'dynamic-import' ? { path, external: true } : { path, namespace };
-    });
-    onLoad({ filter: /./, namespace }, ({ path }) => ({ contents: `module.exports = requirePackage('${path}');` }));
+  const prefix = '\0required:';
+  return {
+    name: 'require-packages',
+    resolveId: {
+      filter: { id: /^node:http$|^(@[\w-]+\/)?[\w-]+(\/|$)/ },
+      handler(id, _importer, { kind, isEntry }) {
+        if (isEntry) return null;
+        return kind === 'import-statement' ? prefix + id : { id, external: true };
+      },
+    },
+    load: {
+      filter: { id: new RegExp(`^${prefix}`) },
+      handler: (id) => `module.exports = require('${id.slice(prefix.length)}');`,
+    },
   };
-  return { name: 'require-packages', setup };
 }
