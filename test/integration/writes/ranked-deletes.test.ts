@@ -105,6 +105,18 @@ describe('a put that arrives after its winner has gone (deletes-are-ranked)', ()
     await cluster.pass(3000);
     expect(await settled()).toEqual([[], [], []]);
   });
+
+  it('stays hidden if a delete with w=1, which keeps no rank, reaches the owners of the winner first', async () => {
+    const { cluster, write, readAt, withhold, storeLate, settled } = await start();
+    await storeLate();
+    const { context } = await write('n2', put('k', 'winner'));
+    await write('n2', remove('k', { context, w: 1 }));
+    await cluster.pass(3000);
+    withhold((_from, to) => to === 'n1');
+    await cluster.pass(3000);
+    for (const node of ['n2', 'n3']) expect(valuesOf(await readAt(node, 1))).toEqual([]);
+    expect(await settled()).toEqual([[], [], []]);
+  });
 });
 
 it('a put that follows a delete stays, although the clock of the delete was ahead', async () => {

@@ -219,8 +219,8 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
     find: '|| task.isRankedDelete',
     replace: '',
     checkers: ['one order'],
-    among: 'dense plans',
-    seedsMax: 400,
+    seedsMax: 1,
+    scenario: 'a delete replaces a winner that its owner lacks, and then the loser arrives and is read',
   },
   {
     name: 'a delete with w=1 has a rank',

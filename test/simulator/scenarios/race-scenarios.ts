@@ -190,6 +190,26 @@ export const RACE_SCENARIOS: ReadonlyMap<string, Plan> = new Map([
     ),
   ],
   [
+    'a delete replaces a winner that its owner lacks, and then the loser arrives and is read',
+    race(
+      [
+        { atMs: 20, node: 0, kind: 'put' },
+        { atMs: 40, node: 1, kind: 'put' },
+        { atMs: 400, node: 3, kind: 'delete' },
+        { atMs: 900, node: 3, kind: 'get' },
+      ],
+      [
+        lag('0>3 0>4', 20.1, 800),
+        lag('0>1 0>2', 20.1, 1400),
+        lag('1>0 1>3 1>4', 100, 1400),
+        lag('2>1 3>1 4>1', 30, 230),
+        lag('2>0 2>3 2>4', 550, 1400),
+        lag('3>2', 399, 499),
+      ],
+      { nodes: 5, n: 5 },
+    ),
+  ],
+  [
     'a forwarded LWW put reaches its first owner after its hedge was replaced',
     race(
       [
