@@ -148,10 +148,11 @@ export class TypedCopy {
     return deletion !== undefined;
   }
 
-  private writeAsOwner(covered: readonly Dot[], [version]: readonly Uint8Array[]): void {
+  private writeAsOwner(covered: readonly Dot[], versions: readonly Uint8Array[]): void {
     const dot = this.nextDot();
-    const added = version === undefined ? [] : [{ dot, version }];
-    this.keep(replaceCovered(this.copy.stored(), this.copy.causalClock, dotSetOf(covered), added), [dot]);
+    const added = versions.map((version, i) => ({ dot: { ...dot, counter: dot.counter + i }, version }));
+    const dots = added.length === 0 ? [dot] : added.map((one) => one.dot);
+    this.keep(replaceCovered(this.copy.stored(), this.copy.causalClock, dotSetOf(covered), added), dots);
   }
 
   /** A full comparison. */

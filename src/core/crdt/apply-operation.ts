@@ -4,8 +4,8 @@ import type { Sibling } from '../causality/sibling-list.ts';
 import { type Timestamp, timestampMs } from '../causality/timestamp.ts';
 import { groupedBy } from '../lists.ts';
 import type { CrdtType } from '../versions/version.ts';
+import { withoutAbandonedExpiries } from './abandoned-expiry.ts';
 import { recordOfAttempt } from './attempt-record.ts';
-import { expiriesEndedBy } from './ended-expiry.ts';
 import {
   type CrdtEntry,
   type DecodedEntries,
@@ -130,7 +130,7 @@ class DeltaBuilder {
     private readonly expiry: Expiry,
   ) {
     const { nowMs } = ctx;
-    const all = valuesOf(before.entries);
+    const all = valuesOf(withoutAbandonedExpiries(before));
     const current = all.filter((value) => !isValueExpired(value, nowMs)).flat();
     this.current = current;
     for (const one of current) if (one.entry.kind !== 'expiry') this.field(one.entry.field).entries.push(one);
@@ -179,17 +179,8 @@ class DeltaBuilder {
     if (this.covered.length + this.added.length === 0) return;
     const copy = expiryToCopy(this.current);
     if (copy !== undefined) this.addExpiryEntry(copy);
-    else if (!isRemoval) this.endEarlierExpiries();
     // This entry only records the beginning, as the sums of a counter do.
     if (!isRemoval && !isCounter) this.addExpiryEntry(this.expiry);
-  }
-
-  private endEarlierExpiries(): void {
-    const timestamp = expiriesEndedBy(this.type, this.before, this.ctx.causalClock);
-    if (timestamp === undefined) return;
-    for (const one of this.current) if (one.entry.kind === 'expiry' && one.timestamp <= timestamp) this.cover(one);
-    // With the beginning that its timestamp implies, the entry would revive a value that has expired since.
-    this.addVersion(encodeEntry(this.type, { kind: 'expiry', field: '' }, { timestamp, sinceMs: this.ctx.nowMs }));
   }
 
   /** A setter's entry replaces all earlier ones. One that keeps the expiry replaces only its like. */

@@ -15,6 +15,7 @@ import {
 } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
 import { type CrdtType, headOf } from '../versions/version.ts';
+import { mayHaveAbandonedExpiry } from './abandoned-expiry.ts';
 import {
   type DecodedEntry,
   decodeEntries,
@@ -105,7 +106,9 @@ class EntryIndex {
         if (this.latestSetter?.expiresMs === undefined) return undefined;
         found.add(this.latestSetter.sibling);
       }
-      if (isValueExpired(decodeEntries([...found]).entries.filter(isValueEntry), nowMs)) return undefined;
+      const decoded = decodeEntries(inOrder([...found]));
+      if (isValueExpired(decoded.entries.filter(isValueEntry), nowMs) || mayHaveAbandonedExpiry(decoded))
+        return undefined;
     }
     return { siblings: inOrder([...found]), lastTimestamp: this.lastTimestamp };
   }

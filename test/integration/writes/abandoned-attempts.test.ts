@@ -283,22 +283,84 @@ describe.each([3, 5])('on %i nodes, a first attempt that arrives after a removal
   });
 });
 
-describe.each(['before', 'after'])('the ttl of a first attempt that arrives %s a deleted value begins anew', (when) => {
-  it.each([
-    ['counter', increment(1), increment(10), '10'],
-    ['set', add('tea'), add('milk'), '["milk"]'],
-    ['map', increment(1, 'visits'), assign('name', 'Ada'), '{"name":"Ada"}'],
-  ] as const)('does not make the new %s expire', async (type, old, next, expected) => {
-    const { cluster, call, retryElsewhere, heal, read } = await start();
-    await retryElsewhere(operation(type, old, { ttlMs: 20_000 }));
+describe.each([
+  ['counter', increment(1), increment(10), '10', '10'],
+  ['set', add('tea'), add('milk'), '["milk"]', '["milk","tea"]'],
+  ['map', increment(1, 'visits'), assign('name', 'Ada'), '{"name":"Ada"}', '{"name":"Ada"}'],
+] as const)('the ttl of a first attempt on a deleted %s', (type, old, next, expected, withoutTwins) => {
+  type Started = Awaited<ReturnType<typeof start>>;
+  const expiring = operation(type, old, { ttlMs: 20_000 });
+  const begin = ({ call }: Started) => call(operation(type, next));
+
+  async function retryAndDelete({ retryElsewhere, call }: Started, request = expiring) {
+    await retryElsewhere(request);
     await call(remove('k'));
-    if (when === 'before') await heal();
-    await call(operation(type, next));
+  }
+
+  /** Each ends the first value and begins the next. Where no twin can be hidden, the removed member returns. */
+  const stories: Record<string, (started: Started) => Promise<unknown>> = {
+    'arrives before that begins': async (started) => {
+      await retryAndDelete(started);
+      await started.heal();
+      await begin(started);
+    },
+    'arrives after that has begun': async (started) => {
+      await retryAndDelete(started);
+      await begin(started);
+    },
+    'is at the owner where that begins, which lacks the retry and the delete': async (started) => {
+      await retryAndDelete(started);
+      await started.write(started.stalled, operation(type, next, { w: 1, r: 1 }));
+    },
+    'has a retry that was followed by a removal': async (started) => {
+      await started.retryElsewhere(expiring);
+      await started.call(operation(type, type === 'counter' ? increment(-1) : removal('absent')));
+      await started.call(remove('k'));
+      await begin(started);
+    },
+  };
+  const storiesWithoutTwins: typeof stories = {
+    'has a retry that read no majority': async (started) => {
+      const retry = await started.abandon(expiring);
+      started.cutOff();
+      await started.write(started.other, { ...retry, w: 1 });
+      await started.call(remove('k'));
+      await begin(started);
+    },
+    'is later than its retry': async (started) => {
+      const { cluster, stalled, other, write } = started;
+      const first = started.firstAttempt(expiring);
+      started.cutOff();
+      await write(other, { ...first, ageMs: 500 });
+      await cluster.pass(3000);
+      await write(stalled, { ...first, w: 1 });
+      await started.call(remove('k'));
+      await begin(started);
+    },
+  };
+
+  it.each([
+    ...Object.entries(stories).map(([name, story]) => [name, story, expected] as const),
+    ...Object.entries(storiesWithoutTwins).map(([name, story]) => [name, story, withoutTwins] as const),
+  ])('does not expire the next value if it %s', async (_, story, value) => {
+    const started = await start();
+    const { cluster, heal, read, siblingsAt } = started;
+    await story(started);
     await heal();
     await cluster.pass(20_000);
-    expect(await read()).toEqual([expected]);
+    expect(await read()).toEqual([value]);
     await cluster.pass(RECEIPTS_GONE_MS);
-    expect(await read()).toEqual([expected]);
+    expect(await read()).toEqual([value]);
+    for (const id of cluster.ids) expect(siblingsAt(id)).toEqual(siblingsAt('n1'));
+  });
+
+  it('goes with its receipts, and leaves nothing', async () => {
+    const started = await start();
+    const { cluster, heal, siblingsAt } = started;
+    await retryAndDelete(started, { ...expiring, ttlMs: HOUR_MS });
+    await heal();
+    const isGone = () => cluster.ids.every((id) => siblingsAt(id).length === 0);
+    await cluster.until(isGone, 'the key to go', 2 * RECEIPTS_GONE_MS);
   });
 });
 

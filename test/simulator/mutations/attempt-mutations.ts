@@ -4,6 +4,7 @@ const ABANDONED = 'test/integration/writes/abandoned-attempts.test.ts';
 const FORWARDED = 'test/integration/writes/forwarded-puts.test.ts';
 const FINAL = { rule: 'final-timestamps', test: ABANDONED } as const;
 const TWINS = { rule: 'attempts-end-together', test: 'src/core/crdt/duplicate-entries.slow.test.ts' } as const;
+const ABANDONED_EXPIRY = { ...TWINS, test: 'src/core/crdt/abandoned-expiry.test.ts' } as const;
 const EMPTY_COUNTERS = { ...TWINS, test: 'src/core/crdt/empty-counters.test.ts' } as const;
 const RETRIES = { rule: 'retries-stay-remembered', test: ABANDONED } as const;
 const MARKS = { ...RETRIES, test: 'test/integration/writes/marked-receipts.test.ts' } as const;
@@ -100,9 +101,23 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an owner deletes the sums of an empty counter without removing their states',
     file: 'core/crdt/hidden-entries.js',
-    find: 'versions: [version]',
-    replace: 'versions: []',
+    find: '[...versions, version]',
+    replace: 'versions',
     ...EMPTY_COUNTERS,
+  },
+  {
+    name: 'an expiry counts as abandoned although another operation has replaced its twin',
+    file: 'core/crdt/abandoned-expiry.js',
+    find: '|| mayHaveReplacedTwins(orphans, latest)',
+    replace: '',
+    ...ABANDONED_EXPIRY,
+  },
+  {
+    name: 'an owner deletes an abandoned expiry without overriding that of its sum',
+    file: 'core/crdt/hidden-entries.js',
+    find: 'expiries.map(neverAfter)',
+    replace: '[]',
+    ...ABANDONED_EXPIRY,
   },
   {
     name: 'an attempt does not count the entries that it removes as replaced',
