@@ -32,6 +32,21 @@ const written = (value: number) => new ByteWriter().varint(value).copy();
 const read = (...bytes: number[]) => new ByteReader(Uint8Array.from(bytes));
 
 describe('bytes', () => {
+  it('writes a byte string whose length is known only at its end', () => {
+    fc.assert(
+      fc.property(fc.array(fc.constantFrom(0, 1, 127, 128, 500, 511, 16_383, 16_384), { maxLength: 5 }), (lengths) => {
+        const [late, early] = [new ByteWriter(), new ByteWriter()];
+        for (const length of lengths) {
+          const bytes = Uint8Array.from({ length }, (_, at) => at);
+          const start = late.beginBytes();
+          late.raw(bytes).endBytes(start);
+          early.bytes(bytes);
+        }
+        expect(Buffer.compare(late.view(), early.view())).toBe(0);
+      }),
+    );
+  });
+
   it('reads back every field that was written, and ends there', () => {
     fc.assert(
       fc.property(fc.array(anyField), (fields) => {

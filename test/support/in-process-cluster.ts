@@ -170,6 +170,7 @@ export class InProcessCluster {
       tokenMacs,
       security: this.security,
       onFatal: failed,
+      verifiesReplacements: true,
       retirementMs: this.retirementMs,
       indexLimits: this.indexLimits,
       protocol: this.versions.get(id)?.latest,

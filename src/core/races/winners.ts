@@ -17,8 +17,9 @@ import type { Sibling, Siblings } from '../causality/sibling-list.ts';
 import { type Timestamp, timestampAt, timestampMs } from '../causality/timestamp.ts';
 import { HAS_RANK, HAS_READ_MAJORITY, hasAnyFlag } from '../causality/version-flags.ts';
 import { TIMEOUT_MS_MAX } from '../timeout.ts';
+import { isLinearizable } from '../versions/encoded-version.ts';
 import type { IsStable } from '../versions/kind.ts';
-import { headOf, type VersionHead, type Winner } from '../versions/version.ts';
+import { ALL_ZONES, headOf, timestampOf, type VersionHead, type Winner } from '../versions/version.ts';
 
 /** The first folder format in which deletes are ranked, and versions have a `replacedWinner`. */
 export const FIRST_WITH_RANKED_DELETES = 10;
@@ -31,8 +32,13 @@ export function winnerOf(
   return majorityZone === undefined ? replacedWinner : { rank, majorityZone, dot };
 }
 
-export const winnerIn = (sibling: Sibling): Winner | undefined =>
-  hasAnyFlag(sibling.version, HAS_READ_MAJORITY | HAS_RANK) ? winnerOf(sibling, headOf(sibling.version)) : undefined;
+/** Only an unusual rank follows the receipts, so most versions need no walk over these. */
+export function winnerIn(sibling: Sibling): Winner | undefined {
+  const { dot, version } = sibling;
+  if (!hasAnyFlag(version, HAS_READ_MAJORITY | HAS_RANK) || isLinearizable(version)) return undefined;
+  if (hasAnyFlag(version, HAS_RANK)) return winnerOf(sibling, headOf(version));
+  return { rank: timestampOf(version), majorityZone: ALL_ZONES, dot };
+}
 
 /** Of several zones too: only majorities of all owners are promised one order. */
 export function highestWinnerIn(siblings: Siblings): Winner | undefined {

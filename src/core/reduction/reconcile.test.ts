@@ -11,15 +11,8 @@ import { isTombstone } from '../versions/encoded-version.ts';
 import { LWW_FOREVER } from '../versions/kind.ts';
 import { EncodedReceipt } from '../versions/receipt.ts';
 import { ALL_ZONES, decodeVersion, encodeVersion, type Version } from '../versions/version.ts';
-import {
-  type Arrival,
-  type OwnerFacts,
-  ownDeletesOf,
-  type PendingChange,
-  pendingChange,
-  reconcile,
-  settle,
-} from './reconcile.ts';
+import { type OwnerFacts, ownDeletesOf, type PendingChange, pendingChange, reconcile, settle } from './reconcile.ts';
+import type { Arrival } from './replacement.ts';
 
 const at = (time: number) => time as Timestamp;
 
@@ -28,6 +21,7 @@ class Owner implements OwnerFacts {
   causalClock = EMPTY_DOTS;
   stored = EMPTY_CONTAINER;
   hasActor = true;
+  verifiesReplacements = true;
 
   constructor(
     readonly actor: Actor,

@@ -11,16 +11,19 @@
  *    (rule replicas-converge). Tombstones may differ: each owner drops them in its own time.
  * 2. A value that a client's write has covered is never stored again (rule no-resurrection).
  * 3. Own writes have new, consecutive dots of the owner's actor (rule unique-dots).
+ * 4. A new write that replaces all of a key, and leaves no remnant, is stored alone (`./replacement.ts`).
  */
 
 import { type Container, hasSibling, mergeRemote, replaceCovered, sameSiblings } from '../causality/container.ts';
 import type { Actor, Dot } from '../causality/dot.ts';
-import { type DotSet, dotSetOf, lastCounter } from '../causality/dot-set.ts';
+import { type DotSet, dotSetOf, equalDotSets, lastCounter } from '../causality/dot-set.ts';
 import { revealsLateTouch } from '../causality/late-touch.ts';
 import type { Sibling, Siblings } from '../causality/sibling-list.ts';
+import { areSame } from '../causality/sibling-list.ts';
 import type { Timestamp } from '../causality/timestamp.ts';
 import { hasTouch } from '../causality/touch.ts';
 import { tombstonesOfOrphans } from '../idempotency/orphaned-receipts.ts';
+import { invariant } from '../invariant.ts';
 import { filtered } from '../lists.ts';
 import { deleteOfLosers, rankedValuesIn } from '../races/rank.ts';
 import { withSharedTouches } from '../races/shared-touches.ts';
@@ -29,6 +32,7 @@ import { isPlain } from '../versions/encoded-version.ts';
 import { LWW_FOREVER } from '../versions/kind.ts';
 import { valuesIn } from '../versions/sibling-stats.ts';
 import { lacksValueOf, reducedUntil } from './reduction.ts';
+import { type Arrival, replacementOf, replacesWhole } from './replacement.ts';
 
 /** What an owner knows beside the key's siblings. Most merges need only the clock, so the rest is asked on demand. */
 export interface OwnerFacts {
@@ -45,12 +49,8 @@ export interface OwnerFacts {
   /** The actor for writes that can wait. */
   writingActor(): Actor | undefined;
   lastOwnCounter(actor: Actor): number;
-}
-
-/** Another replica's filled container, which shows the writes `dots`. */
-export interface Arrival {
-  readonly container: Container;
-  readonly dots: readonly Dot[];
+  /** Whether each use of law 4 is compared with the steps of the merge, as in tests and simulations. */
+  readonly verifiesReplacements?: boolean | undefined;
 }
 
 export interface OwnWrite {
@@ -79,6 +79,21 @@ export interface Reconciled {
 
 /** Merges `theirs` into `mine`, the owner's stored container. */
 export function reconcile(mine: Container, theirs: Arrival, facts: OwnerFacts): Reconciled {
+  const { causalClock } = facts;
+  if (!replacesWhole(mine, theirs, causalClock)) return mergeInSteps(mine, theirs, facts);
+  const change = pendingChange(replacementOf(mine, theirs, causalClock), theirs.dots);
+  if (facts.verifiesReplacements === true)
+    invariant(isSameChange(change, mergeInSteps(mine, theirs, facts)), 'a replacement has the result of the merge');
+  return { kind: 'changed', change };
+}
+
+function isSameChange({ stored, added }: PendingChange, { kind, change }: Reconciled): boolean {
+  const isSame =
+    areSame(stored.siblings, change.stored.siblings) && equalDotSets(stored.context, change.stored.context);
+  return kind === 'changed' && isSame && !change.owesWrite && equalDotSets(dotSetOf(added), dotSetOf(allDots(change)));
+}
+
+function mergeInSteps(mine: Container, theirs: Arrival, facts: OwnerFacts): Reconciled {
   const current = dropLwwLosers(pendingChange(mine), facts);
   const news = mergeRemote(current.stored, facts.causalClock, theirs.container, theirs.dots);
   const merged = news === undefined ? current : pendingChange(news.stored, news.added, current.owesWrite);

@@ -54,6 +54,8 @@ export interface NodePorts {
   readonly dotLogMax?: number | undefined;
   /** Default: `STRIPPED_BYTES_MAX`. */
   readonly strippedBytesMax?: number | undefined;
+  /** Makes each merge that takes a shortcut compare its result with that of all steps. Default: false. */
+  readonly verifiesReplacements?: boolean | undefined;
   /** Default: `INDEX_LIMITS`. */
   readonly indexLimits?: IndexLimits | undefined;
 }

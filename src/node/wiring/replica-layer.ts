@@ -119,6 +119,7 @@ function createReplicas({ config, ports, membership, common, nowMs }: NodeBase, 
     dotLogMax: ports.dotLogMax,
     strippedBytesMax: ports.strippedBytesMax,
     smallKeyBytes: ports.fullReplyBytes,
+    verifiesReplacements: ports.verifiesReplacements,
     observer,
     onUnsentDelete,
   });

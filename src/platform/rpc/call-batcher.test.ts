@@ -3,7 +3,7 @@ import { ByteReader, ByteWriter } from '../../core/bytes.ts';
 import { nodeId } from '../../core/ids.ts';
 import { StoreError } from '../contracts/errors.ts';
 import { requestsOf, writeReplies } from './batch-handler.ts';
-import { CallBatcher } from './call-batcher.ts';
+import { CallBatcher, nextOutcome } from './call-batcher.ts';
 import type { CallDone, CallOutcome } from './calls.ts';
 import { defineMethod, type Method } from './method.ts';
 
@@ -54,6 +54,20 @@ describe('requests that are made in one turn', () => {
     ask(n1, 'd');
     await turn();
     expect(sent[2]).toMatchObject({ method: ONE, texts: ['d'] });
+  });
+
+  it('stay together with their replies if one caller has made them', async () => {
+    const { sent, outcomes, ask, batches, turn } = sending();
+    ask(n1, 'a');
+    batches.callAll(n1, new ByteWriter().string('b').string('c').view(), 2, 100, (outcome) => {
+      // It reads only its first reply.
+      if (outcome.kind === 'reply') outcomes.push(`b: ${nextOutcome(outcome.body).kind}`);
+    });
+    ask(n1, 'd');
+    await turn();
+    expect(sent).toMatchObject([{ method: SEVERAL, texts: ['a', 'b', 'c', 'd'] }]);
+    sent[0]?.done(reply(Buffer.from('1'), new StoreError('conflict', 'no'), Buffer.from('3'), Buffer.from('4')));
+    expect(outcomes).toEqual(['a: 1', 'b: refused', 'd: 4']);
   });
 
   it('go apart if some may take longer than others', async () => {

@@ -12,6 +12,7 @@ import { FEED_MUTATIONS } from './feed-mutations.ts';
 import { FREE_LIST_MUTATIONS } from './free-list-mutations.ts';
 import { HINT_MUTATIONS } from './hint-mutations.ts';
 import { INDEX_MUTATIONS } from './index-mutations.ts';
+import { LANE_MUTATIONS } from './lane-mutations.ts';
 import { LOST_RECORD_MUTATIONS } from './lost-record-mutations.ts';
 import { MEMBERSHIP_MUTATIONS } from './membership-mutations.ts';
 import type { Mutation } from './mutation.ts';
@@ -48,6 +49,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...PROPERTY_MUTATIONS,
   ...HINT_MUTATIONS,
   ...WRITE_QUORUM_MUTATIONS,
+  ...LANE_MUTATIONS,
   ...STORAGE_MUTATIONS,
   ...FREE_LIST_MUTATIONS,
   ...MEMBERSHIP_MUTATIONS,

@@ -46,7 +46,7 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
     name: 'an owner that may be behind applies an operation at once',
     rule: 'current-key-first',
     file: 'replication/coordinator/write/key-refresh.js',
-    find: 'return mayBeBehind(deps, message)',
+    find: 'return mayBeBehind(deps, terms, write)',
     replace: 'return false',
     test: STALE_COORDINATOR,
   },

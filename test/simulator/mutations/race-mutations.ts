@@ -32,7 +32,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a blind write gets its timestamp after its read',
     rule: 'read-before-write',
-    file: 'replication/coordinator/write/write-machine.js',
+    file: 'replication/coordinator/write/lane-write.js',
     find: 'withSummary(task, summary, ',
     replace: 'withSummary(task, { ...summary, timestamp: undefined }, ',
     checkers: ['lost'],
@@ -53,10 +53,12 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
     name: 'an owner reads its own copy again after the others have replied',
     rule: 'read-before-write',
     file: 'replication/coordinator/write/write-machine.js',
-    find: 'const { summary, wanted: majority } = read;',
-    replace: `const { self } = this.queries;
-        if (view.owns(self, write.partition)) read.replied(self, this.queries.summaries.of(read.message.request));
-        const { summary, wanted: majority } = read;`,
+    find: 'const { wanted: majority } = read;',
+    replace: `const { self, summaries } = this.queries;
+        const again = (one) => summaries.of({ ...one.write, purpose: 'put', name: one.write.idempotencyKey });
+        if (view.owns(self, write.partition))
+            read.replied(self, ByPlace.of(this.writes, (one) => ({ kind: 'summary', summary: again(one) })));
+        const { wanted: majority } = read;`,
     checkers: ['lost'],
     seedsMax: 1,
     scenario: 'a summary is late, while a retry is acknowledged and a later put follows',
@@ -74,9 +76,9 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a put counts as checked without a majority',
     rule: 'read-before-write',
-    file: 'replication/coordinator/write/write-machine.js',
-    find: 'timestamp }, undefined)',
-    replace: 'timestamp }, ALL_ZONES)',
+    file: 'replication/coordinator/write/lane-write.js',
+    find: 'this.adopt(summary, undefined,',
+    replace: "this.adopt(summary, '*',",
     checkers: ['lost', 'empty'],
     seedsMax: 1,
     scenario: 'an owner that hears nothing gets a put with w=1, after a put by a fast clock',
@@ -196,8 +198,8 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
     name: 'each owner gives a forwarded write a new timestamp',
     rule: 'hedge-same-write',
     file: 'replication/coordinator/write/store-handler.js',
-    find: "{ kind: 'store', write, mode,",
-    replace: "{ kind: 'store', write: { ...write, timestamp: undefined }, mode,",
+    find: 'new ForwardedWrite(kept,',
+    replace: 'new ForwardedWrite({ ...kept, timestamp: undefined },',
     checkers: ['lost', 'back', 'flips', 'empty'],
     seedsMax: 1,
     scenario: 'a forwarded LWW put reaches its first owner after its hedge was replaced',

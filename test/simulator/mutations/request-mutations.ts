@@ -82,11 +82,8 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
     name: 'a batch is answered by its first key',
     rule: 'ack-after-flush',
     file: 'platform/rpc/call-batcher.js',
-    find: 'for (const done of callbacks)\n            done(nextOutcome(outcome.body));',
-    replace: `{
-            const first = outcome.body.rest();
-            for (const done of callbacks) done(nextOutcome(new ByteReader(first)));
-        }`,
+    find: 'const reply = count === 1 ? readReply(replies) :',
+    replace: 'const reply = count === 1 ? readReply(new ByteReader(replies.source.subarray(replies.position))) :',
     checkers: ['contexts', 'clocks', 'quorums', 'strict quorum', 'acknowledged writes', 'shown values', 'convergence'],
     seedsMax: 1,
     scenario: 'batches are written and read while owners crash, disks fail, and messages are lost',

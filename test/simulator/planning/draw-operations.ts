@@ -37,15 +37,16 @@ function drawRequests(seed: number, { nodes, n, keys }: ClusterShape, healMs: nu
   return drawn.sort((a, b) => a.atMs - b.atMs).map((operation, id) => ({ id, ...operation }));
 }
 
-/** Each write of a batch goes with the first one, from its client to its node. */
+/** Each write of a batch goes with the first one, from its client to its node. Most share its parameters too, and so a lane. */
 function inBatches(seed: number, operations: readonly Operation[]): readonly Operation[] {
   let first: Operation | undefined;
   return operations.map((operation) => {
     const { id, kind } = operation;
     if (kind !== 'put' && kind !== 'delete') return operation;
     if (first === undefined || roll(seed, id) < 0.2) first = operation;
-    const { atMs, client, node } = first;
-    return { ...operation, atMs, client, node, batch: first.id };
+    const { atMs, client, node, level, owners, timeoutMs, sloppy } = first;
+    const shared = roll(seed, first.id, 1) < 0.8 && { level, owners, timeoutMs, sloppy };
+    return { ...operation, ...shared, atMs, client, node, batch: first.id };
   });
 }
 

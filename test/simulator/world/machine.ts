@@ -315,6 +315,7 @@ export class Machine {
       random,
       transport: network.transport(this.id, life, this.address, protocol),
       onFatal: failed,
+      verifiesReplacements: true,
       fullReplyBytes: this.options.fullReplyBytes,
       dotLogMax: this.options.dotLogMax,
       strippedBytesMax: this.options.strippedBytesMax,

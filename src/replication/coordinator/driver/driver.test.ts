@@ -13,9 +13,9 @@ import { FailureDetector, SUSPECT_AFTER_MS } from '../../membership/failure-dete
 import type { ReadExplanation } from '../explanation.ts';
 import { SlowLog } from '../slow-log.ts';
 import type { Channel } from './channel.ts';
-import { type DrivenRequest, drive } from './driver.ts';
+import { type DrivenRequest, drive, driveLane } from './driver.ts';
 import { Hedges } from './hedges.ts';
-import type { Effect, RequestEvent } from './machine.ts';
+import type { Effect, LaneMachine, RequestEvent } from './machine.ts';
 import { RequestUnits } from './request-units.ts';
 
 /** Messages and replies are single bytes. */
@@ -404,5 +404,53 @@ describe('the hedge budget', () => {
     expect(hedgesOf(1)).toBe(0);
     clock.advance(3 * HEDGE_MS_MAX);
     expect(hedges.hedged).toBe(1);
+  });
+});
+
+describe('a lane', () => {
+  /** A reply is unusual for the member with that number. Each machine notes its events under the numbers of its members. */
+  function runLane(script: Script): string[] {
+    const steps: Script = { deadline: () => [{ kind: 'fail', error: LATE }], ...script };
+    const notes: string[] = [];
+    type Member = { readonly number: number };
+    const machineOf = (members: readonly Member[]): LaneMachine<number, number, string, Member> => ({
+      isUsual: (answer, { number }) => answer !== number,
+      copyFor: machineOf,
+      step(event) {
+        notes.push(
+          `${members.map(({ number }) => number).join('')} ${event.kind === 'reply' ? event.reply : event.kind}`,
+        );
+        return steps[event.kind]?.(event) ?? [];
+      },
+    });
+    const end = (number: number) => (outcome: unknown) => void outcomes.push([number, outcome]);
+    const members = [1, 2, 3].map((number) => ({ number, done: end(number), failed: end(number) }));
+    const lane = { machine: machineOf(members), channels: () => channel, timeoutMs: TIMEOUT_MS };
+    driveLane({ self, clock, slowLog, hedges, units }, lane, members);
+    return notes;
+  }
+
+  it('has one message and one event for all, and a result for each', () => {
+    const notes = runLane({ start: () => [send(a)], reply: () => [RESPOND] });
+    calls[0]?.done(reply(9));
+    expect([notes, calls.length]).toEqual([['123 start', '123 9'], 1]);
+    expect(outcomes).toEqual([1, 2, 3].map((number) => [number, 'ok']));
+  });
+
+  it('loses a member with an unusual reply, which still gets all later outcomes (as-if-alone)', () => {
+    const notes = runLane({ start: () => [send(self, 2), send(self, 8), send(a), send(b)] });
+    calls[0]?.done(reply(9));
+    calls[1]?.done({ kind: 'failed', reason: 'disconnected' });
+    expect(notes.slice(1)).toEqual(['2 2', '2 8', '13 2', '13 8', '13 9', '2 9', '13 failure', '2 failure']);
+  });
+
+  it('leaves that member its timer and its deadline', () => {
+    const notes = runLane({ start: () => [send(a), { kind: 'wait', ms: 100 }] });
+    clock.advance(40);
+    calls[0]?.done(reply(3));
+    clock.advance(61);
+    expect(notes.slice(3).toSorted()).toEqual(['12 timer', '3 timer']);
+    clock.advance(TIMEOUT_MS - 100);
+    expect(outcomes.toSorted()).toEqual([1, 2, 3].map((number) => [number, LATE]));
   });
 });

@@ -17,6 +17,7 @@ import type { Failed } from '../driver/machine.ts';
 import { RequestPlans } from '../routing/request-plan.ts';
 import { ByPlace, firstOf } from './by-place.ts';
 import { LaneWrite } from './lane-write.ts';
+import { isUsual } from './usual-replies.ts';
 import { WriteMachine } from './write-machine.ts';
 import type { WriteEvent, WriteMessage } from './write-messages.ts';
 import { policyOf } from './write-policy.ts';
@@ -278,4 +279,11 @@ describe('at a node that is no owner', () => {
     ]);
     expect([alone, hedged].map(({ stored }) => stored.at(-1)?.timestamp)).toEqual([70, OWN_TIMESTAMP]);
   });
+});
+
+it.each(['hasWrite', 'mayHaveForgotten', 'isPartial'])('a summary with %s is unusual (as-if-alone)', (flag) => {
+  const facts = { context: [], timestamp: OWN_TIMESTAMP, latest: NO_TIMESTAMP, receipts: [], sums: [] };
+  const summary = { ...facts, hasWrite: false, mayHaveForgotten: false, isPartial: false };
+  const both = [summary, { ...summary, [flag]: true }];
+  expect(both.map((one) => isUsual({ kind: 'summary', summary: one }))).toEqual([true, false]);
 });

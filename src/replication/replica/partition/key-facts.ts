@@ -18,6 +18,8 @@ export interface KeyFactsDeps {
   readonly nowMs: () => number;
   /** See {@link OwnerFacts.keepsWinners}. */
   readonly keepsWinners: (key: ObjectKey) => boolean;
+  /** See {@link OwnerFacts.verifiesReplacements}. */
+  readonly verifiesReplacements?: boolean | undefined;
 }
 
 interface Replica extends Pick<OwnerFacts, 'causalClock' | 'lastOwnCounter'> {
@@ -34,6 +36,10 @@ export class KeyFacts implements OwnerFacts {
 
   get causalClock(): DotSet {
     return this.replica.causalClock;
+  }
+
+  get verifiesReplacements(): boolean | undefined {
+    return this.deps.verifiesReplacements;
   }
 
   lwwUntil(): Timestamp {
