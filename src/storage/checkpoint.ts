@@ -1,12 +1,13 @@
 import type { DotSet } from '../core/causality/dot-set.ts';
-import type { ObjectKey, Partition } from '../core/ids.ts';
+import { decodedObjectKey, type ObjectKey, type Partition } from '../core/ids.ts';
 import { StoreError } from '../platform/contracts/errors.ts';
 import { type Clock, endsWithin, type Sequence, sleep } from '../platform/contracts/ports.ts';
 import type { Contents } from './contents.ts';
 import type { StateWrite } from './devices.ts';
 import { isNoSpace, NO_SPACE_MS } from './disk.ts';
 import type { TableRepair } from './keys/table-repair.ts';
-import type { Memtable, Region } from './memtable.ts';
+import type { Memtable } from './memtable.ts';
+import type { Region, Row } from './rows/row.ts';
 import { storedBytes } from './state/lmdb-file.ts';
 import {
   type CheckedTable,
@@ -14,7 +15,6 @@ import {
   clockValue,
   isMarksKey,
   keyPartition,
-  metaStateKey,
   objectStateKey,
   STORE_KEY,
   storeRecord,
@@ -141,28 +141,32 @@ export class Checkpointer {
    * and removed since the last checkpoint needs none.
    */
   private *writes(frozen: Memtable): Generator<readonly StateWrite[]> {
-    const { outlines, buckets, written, unreadable } = this.contents;
-    for (const partition of frozen.objects.keys()) {
-      for (const { key, entry } of frozen.objectsAfter(partition, undefined)) {
-        const { oldRegion, region, value } = entry;
-        buckets.advance(partition, key, entry.oldWeight, entry.weight);
-        const after = stateKeyAt(region, partition, key);
-        const before = oldRegion === region ? after : stateKeyAt(oldRegion, partition, key);
-        written.replace(partition, before, after);
-        const onMissing = !unreadable.delete(key) && oldRegion === region ? this.onMisled : undefined;
-        const writes: StateWrite[] =
-          after === undefined ? [] : [{ key: after, value: this.table.entry(after, value).value, onMissing }];
-        if (before !== undefined && oldRegion !== region) writes.unshift(this.table.entry(before, undefined));
-        writes.push(...outlines.writes(partition, key, region === 'values' ? outlines.of(value) : undefined));
-        yield writes;
-      }
-    }
+    const { outlines, buckets } = this.contents;
+    for (const partition of frozen.objects.keys())
+      for (const row of frozen.objects.get(partition)?.after(undefined) ?? []) yield this.objectWrites(partition, row);
     yield* buckets.corrections();
-    for (const [key, { value }] of frozen.meta) yield [this.table.entry(metaStateKey(key), value)];
+    for (const row of frozen.meta.all()) yield [{ key: row.stateKey, value: row.checkedValue(this.table.checksum32) }];
     for (const [partition, missing] of frozen.outlines)
-      for (const [key, outline] of missing)
-        if (!frozen.objects.get(partition)?.has(key)) yield outlines.writes(partition, key, outline);
+      for (const [key, outline] of missing) yield outlines.writes(partition, key, outline);
     for (const removal of outlines.outdated()) yield [removal];
+  }
+
+  /** Hot path: replacing a small object by one of the same size does not even decode its key. */
+  private objectWrites(partition: Partition, row: Row): readonly StateWrite[] {
+    const { outlines, buckets, written } = this.contents;
+    const { region, weight, stored } = row;
+    const oldRegion = stored.region;
+    if (stored.weight !== weight) buckets.advance(partition, keyIn(row), stored.weight, weight);
+    const after = region === 'nowhere' ? undefined : row.stateKey;
+    const before = oldRegion === region ? after : stateKeyAt(oldRegion, partition, row);
+    written.replace(partition, before, after);
+    const onMissing = oldRegion === region && !stored.isUnreadable ? this.onMisled : undefined;
+    const writes: StateWrite[] =
+      after === undefined ? [] : [{ key: after, value: row.checkedValue(this.table.checksum32), onMissing }];
+    if (before !== undefined && oldRegion !== region) writes.unshift(this.table.entry(before, undefined));
+    if (outlines.mayConcern(partition, row.valueLength))
+      writes.push(...outlines.writes(partition, keyIn(row), region === 'values' ? outlines.of(row.peek()) : undefined));
+    return writes;
   }
 
   /**
@@ -232,9 +236,11 @@ export class Checkpointer {
   }
 }
 
-function stateKeyAt(region: Region, partition: Partition, key: ObjectKey): Buffer | undefined {
+const keyIn = (row: Row): ObjectKey => decodedObjectKey(row.text);
+
+function stateKeyAt(region: Region, partition: Partition, row: Row): Buffer | undefined {
   if (region === 'nowhere') return undefined;
-  return region === 'tombstones' ? tombstoneStateKey(partition, key) : objectStateKey(partition, key);
+  return region === 'tombstones' ? tombstoneStateKey(partition, keyIn(row)) : objectStateKey(partition, keyIn(row));
 }
 
 function bytesOf({ key, value }: StateWrite): number {

@@ -1,12 +1,12 @@
 import { type DotSet, union } from '../core/causality/dot-set.ts';
-import type { ObjectKey, Partition } from '../core/ids.ts';
+import { decodedObjectKey, type ObjectKey, type Partition } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
 import { fingerprintOf } from '../core/key-fingerprint.ts';
 import { ASCENDING, type KeyOrder } from '../core/key-order.ts';
 import { NO_WEIGHT, type Weight, weightOf } from '../core/reduction/weight.ts';
 import { isTombstoneRecord } from '../core/versions/tombstone.ts';
 import { StoreError } from '../platform/contracts/errors.ts';
-import type { MetaPage, OutlineScan, Sequence, StoredObject } from '../platform/contracts/ports.ts';
+import type { OutlineScan, Sequence, StoredObject } from '../platform/contracts/ports.ts';
 import { StoredCounts } from './bucket-counts.ts';
 import { CausalClocks } from './causal-clocks.ts';
 import { markOf } from './keys/key-set.ts';
@@ -14,16 +14,14 @@ import { LostKeyFinder } from './keys/lost-keys.ts';
 import { verifiedRange } from './keys/verified-range.ts';
 import type { WrittenKeys } from './keys/written-keys.ts';
 import type { LogRecord, ObjectRecord } from './log/log-format.ts';
-import {
-  type Footprint,
-  type KeyedEntry,
-  Memtable,
-  type MemtableEntry,
-  mergeSorted,
-  NO_ENTRIES,
-  type Region,
-} from './memtable.ts';
+import { Memtable, NO_FOOTPRINT } from './memtable.ts';
+import { type KeyedEntry, mergeSorted, NO_ENTRIES } from './merge-sorted.ts';
+import { MetaRecords } from './meta-records.ts';
 import type { Prefetcher } from './prefetcher.ts';
+import { type Footprint, type Region, type Row, SLAB_BYTES_MAX } from './rows/row.ts';
+import { RowCache, UNKNOWN_WEIGHT } from './rows/row-cache.ts';
+import { RowKey } from './rows/row-key.ts';
+import { RowTable } from './rows/row-table.ts';
 import { spliced, splicesBetween } from './splices.ts';
 import { TABLE_KEY_BYTES_MAX } from './state/lmdb-file.ts';
 import { Outlines } from './state/outlines.ts';
@@ -33,11 +31,7 @@ import {
   boundsAfter,
   type CheckedTable,
   damaged,
-  keyAfter,
   keyPartition,
-  metaBounds,
-  metaKeyText,
-  metaStateKey,
   objectFingerprint,
   objectKeyText,
   objectMark,
@@ -47,12 +41,12 @@ import {
   tombstoneStateKey,
   valueBounds,
 } from './state/state-format.ts';
-import type { StoreLimits } from './store-options.ts';
+import type { StoreSettings } from './store-options.ts';
 
-/** A scan passes each record that was deleted since the last checkpoint, and a sweep deletes tens of thousands. */
-const DELETED_PER_PAGE_MAX = 512;
 /** One in this many new keys is searched for. */
 const NEW_KEYS_PER_PROBE = 64;
+/** A small cache has smaller slabs, so that it too is dropped in many steps. */
+const CACHED_SLABS_MIN = 16;
 
 export interface ScanMode {
   readonly form: 'objects' | 'outlines';
@@ -70,31 +64,40 @@ interface TableRead {
 /**
  * All data of the store, as in an LSM tree: the memtables over the state table. The clocks are all in memory.
  *
- * Changes go to the active memtable. A checkpoint freezes it, moves it to the state table, and releases it. Reads look
- * at the active one first, then at the frozen one, then at the state table.
+ * Changes go to the active memtable. A checkpoint freezes it, moves it to the state table, and releases it. Its rows
+ * then stay for a while, as a cache. A read takes the key's latest row, or else the record in the state table. Scans
+ * ignore the cache, so they see the table's damage.
  */
 export class Contents {
   readonly lost: LostKeyFinder;
   readonly buckets: StoredCounts;
   readonly outlines: Outlines;
-  /** The keys in the memtables whose records in the table could not be read when they were replaced. */
-  readonly unreadable = new Set<ObjectKey>();
+  readonly meta: MetaRecords;
   objects: number;
+  active: Memtable;
+  frozen: Memtable | undefined;
   private readonly splicedBytes: number;
   private readonly clocks = new CausalClocks();
-  private active = new Memtable();
-  private frozen: Memtable | undefined;
-  /** The key that was read from the table last. A key is read just before it is changed, so this saves a lookup. */
+  private readonly rows: RowTable;
+  private readonly rowKey: RowKey;
+  private readonly cache: RowCache;
+  /** The key that was read from the table last, just before its change. The cache has no large or absent objects. */
   private last: TableRead | undefined;
   private newKeys = 0;
 
   constructor(
     private readonly table: CheckedTable,
-    { splicedBytes, outlinedBytes }: Pick<StoreLimits, 'splicedBytes' | 'outlinedBytes'>,
+    { limits, clock, random }: Pick<StoreSettings, 'limits' | 'clock' | 'random'>,
     generation: number,
     readonly written: WrittenKeys,
     readonly prefetcher: Prefetcher,
   ) {
+    const { splicedBytes, outlinedBytes, cachedBytes } = limits;
+    this.rows = new RowTable(Math.min(SLAB_BYTES_MAX, Math.floor(cachedBytes / CACHED_SLABS_MIN)));
+    this.rowKey = new RowKey(((random?.next() ?? 0) * 2 ** 32) | 0);
+    this.cache = new RowCache(this.rows, clock, limits);
+    this.active = new Memtable(this.rows);
+    this.meta = new MetaRecords(table, this, this.rowKey);
     this.outlines = new Outlines(table, generation, outlinedBytes, (key) => this.isWritten(keyPartition(key), key));
     this.splicedBytes = splicedBytes;
     for (const { key, value } of table.range(ALL_CLOCKS, 'clocks')) {
@@ -109,7 +112,10 @@ export class Contents {
       written: this.written,
       prefetcher,
       recentKeys: (partition) =>
-        [this.active, this.frozen].flatMap((one) => [...(one?.objects.get(partition)?.keys() ?? [])]),
+        [this.active, this.frozen].flatMap((one) =>
+          Array.from(one?.objects.get(partition)?.all() ?? [], ({ text }) => decodedObjectKey(text)),
+        ),
+      onDamaged: () => this.cache.invalidate(),
       onForgotten: (partition) => {
         this.objects--;
         this.buckets.loseTrack(partition);
@@ -122,17 +128,8 @@ export class Contents {
   apply(record: LogRecord, sequence: Sequence, logged: readonly LogRecord[] = [record], weight?: Weight): void {
     switch (record.kind) {
       case 'object': {
-        const { partition, key, object, dots } = record;
-        const before = this.recent(partition, key) ?? this.storedFootprint(partition, key);
-        const after = this.footprintOf(object, weight ?? weightOf(key, object));
-        this.objects += Number(after.region !== 'nowhere') - Number(before.region !== 'nowhere');
-        this.buckets.change(partition, key, before.weight, after.weight);
-        this.last = undefined;
-        this.lost.onChanged(partition, key);
-        const added = logged[0]?.kind === 'splice' ? insertedBytes(logged) : (object?.length ?? 0);
-        this.active.putObject(partition, key, object, sequence, before, after, added);
-        if (dots.length > 0) this.clocks.add(partition, dots);
-        return;
+        const added = logged[0]?.kind === 'splice' ? insertedBytes(logged) : (record.object?.length ?? 0);
+        return this.putObject(record, sequence, weight ?? weightOf(record.key, record.object), added);
       }
       case 'splice': {
         const { partition, key, dots } = record;
@@ -141,8 +138,9 @@ export class Contents {
         return this.apply({ kind: 'object', partition, key, dots, object: spliced(before, record) }, sequence, logged);
       }
       case 'meta':
-        for (const { key, value } of record.changes) this.active.putMeta(key, value, sequence);
-        return;
+        for (const { key, value } of record.changes)
+          this.active.putMeta(this.rowKey.of(undefined, key), value, sequence);
+        return this.trimCache();
       case 'clock':
         this.active.clocks.set(record.partition, sequence);
         this.clocks.set(record.partition, union(this.causalClock(record.partition), record.dots));
@@ -155,6 +153,32 @@ export class Contents {
     }
   }
 
+  private putObject(
+    { partition, key, object, dots }: ObjectRecord,
+    sequence: Sequence,
+    weight: Weight,
+    added: number,
+  ): void {
+    const row = this.rowOf(partition, key);
+    const before =
+      row !== undefined && this.isUsable(row) ? footprintIn(row, key) : this.storedFootprint(partition, key);
+    const region = regionOf(object, weight);
+    this.objects += Number(region !== 'nowhere') - Number(before.region !== 'nowhere');
+    this.buckets.change(partition, key, before.weight, weight);
+    this.last = undefined;
+    this.active.putObject(partition, this.rowKey.of(partition, key), row, before, {
+      sequence,
+      value: object,
+      region,
+      weight,
+      added,
+    });
+    this.active.dropOutline(partition, key);
+    this.trimCache();
+    this.lost.onChanged(partition, key);
+    if (dots.length > 0) this.clocks.add(partition, dots);
+  }
+
   /**
    * Shortens the record for the log (delta encoding): only the parts of a large object that have changed, if the log has
    * the rest since the last checkpoint. Call it before the change is made.
@@ -162,7 +186,8 @@ export class Contents {
   deltaOf(record: ObjectRecord): readonly LogRecord[] {
     const { partition, key, dots, object } = record;
     if (object === undefined || object.length < this.splicedBytes) return [record];
-    const before = this.active.objects.get(partition)?.get(key)?.peek();
+    const row = this.rowOf(partition, key);
+    const before = row !== undefined && this.active.owns(row) ? row.peek() : undefined;
     if (before === undefined) return [record];
     const splices = splicesBetween(before, object).map(
       (splice, i): LogRecord => ({ kind: 'splice', partition, key, dots: i === 0 ? dots : [], ...splice }),
@@ -175,8 +200,13 @@ export class Contents {
   }
 
   read(partition: Partition, key: ObjectKey): Uint8Array | undefined {
-    const recent = this.recent(partition, key);
-    return (recent ?? this.readStored(partition, key)).value;
+    const row = this.rowOf(partition, key);
+    if (row !== undefined && this.isUsable(row)) return row.value;
+    const { region, value } = this.readStored(partition, key);
+    if (value === undefined) return undefined;
+    this.cache.keep(this.rowKey.of(partition, key), row, region, value);
+    this.trimCache();
+    return value;
   }
 
   private readStored(partition: Partition, key: ObjectKey): TableRead {
@@ -269,7 +299,10 @@ export class Contents {
     for (const { key, entry } of mergeSorted(recent, mergeSorted(older, stored, order), order)) {
       if (entry.isRemoved || (entry.region === 'tombstones' && !withTombstones)) continue;
       const { value: object, isOutline = false } = entry;
-      if (object === undefined) this.lost.confirmKey(partition, key);
+      if (object === undefined) {
+        this.cache.invalidate();
+        this.lost.confirmKey(partition, key);
+      }
       // A large object counts in full even if its outline is returned: it took the time to read it.
       bytes += key.length + (object?.length ?? 0);
       if (found.length > 0 && bytes > bytesMax) break;
@@ -313,48 +346,6 @@ export class Contents {
     return this.active.outlines.size > 0 || this.buckets.hasCorrections || this.written.hasChanges;
   }
 
-  meta(key: string): Uint8Array | undefined {
-    const recent = this.active.meta.get(key) ?? this.frozen?.meta.get(key);
-    return recent === undefined ? this.table.get(metaStateKey(key), `record ${key}`) : recent.value;
-  }
-
-  visitMeta(prefix: string, visit: (key: string, value: Uint8Array | undefined) => void): void {
-    const recent = this.recentMeta(prefix);
-    for (const [key, { value }] of recent) if (value !== undefined) visit(key, value);
-    for (const { key, value } of this.table.range(metaBounds(prefix), `records ${prefix}*`)) {
-      const name = metaKeyText(key);
-      if (!recent.has(name)) visit(name, value);
-    }
-  }
-
-  /** As `Store.metaAfter`. It reads nothing beyond the records that it returns. */
-  metaAfter(prefix: string, after: string, limit: number): MetaPage {
-    const keys: string[] = [];
-    let deleted = 0;
-    const recent = this.active.metaAfter(after);
-    const older = this.frozen?.metaAfter(after) ?? NO_ENTRIES;
-    for (const { key, entry } of mergeSorted(recent, mergeSorted(older, this.storedMeta(prefix, after)))) {
-      if (!key.startsWith(prefix)) break;
-      if (entry.isRemoved) deleted++;
-      else keys.push(key);
-      if (keys.length === limit || deleted === DELETED_PER_PAGE_MAX) return { keys, resumeAfter: key };
-    }
-    return { keys, resumeAfter: undefined };
-  }
-
-  private *storedMeta(prefix: string, after: string): Generator<KeyedEntry<string>, void> {
-    const [, end] = metaBounds(prefix);
-    for (const { key, value } of this.table.range([keyAfter(metaStateKey(after)), end], `records ${prefix}*`))
-      yield { key: metaKeyText(key), entry: { isRemoved: false, value, region: 'values' } };
-  }
-
-  private recentMeta(prefix: string): ReadonlyMap<string, MemtableEntry> {
-    const recent = new Map<string, MemtableEntry>();
-    for (const memtable of [this.frozen, this.active])
-      for (const [key, entry] of memtable?.meta ?? []) if (key.startsWith(prefix)) recent.set(key, entry);
-    return recent;
-  }
-
   get bytes(): number {
     return this.active.bytes + (this.frozen?.bytes ?? 0) + this.buckets.bytes;
   }
@@ -382,21 +373,37 @@ export class Contents {
   freeze(): Memtable {
     invariant(this.frozen === undefined, 'one checkpoint at a time');
     this.frozen = this.active;
-    this.active = new Memtable();
+    this.active = new Memtable(this.rows);
     this.buckets.freeze();
     return this.frozen;
   }
 
   release(): void {
+    this.cache.adopt(this.frozen?.slabs ?? []);
     this.frozen = undefined;
+    this.trimCache();
     this.buckets.release();
   }
 
-  private recent(partition: Partition, key: ObjectKey): MemtableEntry | undefined {
-    return this.active.objects.get(partition)?.get(key) ?? this.frozen?.objects.get(partition)?.get(key);
+  private trimCache(): void {
+    this.cache.trim(this.active.bytes + (this.frozen?.bytes ?? 0));
   }
 
-  /** The footprint of a key that is in no memtable and is about to be replaced. Its object may be damaged or lost. */
+  private rowOf(partition: Partition, key: ObjectKey): Row | undefined {
+    return this.rows.find(this.rowKey.of(partition, key));
+  }
+
+  private isUsable(row: Row): boolean {
+    return row.slab.memtable !== undefined || this.cache.isUsable(row);
+  }
+
+  /** The key's latest change in the memtables. */
+  private recent(partition: Partition, key: ObjectKey): Row | undefined {
+    const row = this.rowOf(partition, key);
+    return row?.slab.memtable === undefined ? undefined : row;
+  }
+
+  /** The footprint of a key that has no usable row and is about to be replaced. Its object may be damaged or lost. */
   private storedFootprint(partition: Partition, key: ObjectKey): Footprint {
     const { last } = this;
     try {
@@ -405,13 +412,12 @@ export class Contents {
       // Without page faults, nothing would be prefetched for a load of new keys until its checkpoint is under way.
       if (region === 'nowhere' && ++this.newKeys % NEW_KEYS_PER_PROBE === 0)
         this.lookUp(partition, objectStateKey(partition, key));
-      return { region, weight: weightOf(key, value) };
+      return value === undefined ? NO_FOOTPRINT : { region, weight: weightOf(key, value), isUnreadable: false };
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
-      this.unreadable.add(key);
       const region = this.writtenRegion(partition, key);
       this.buckets.loseTrack(partition);
-      return { region, weight: NO_WEIGHT };
+      return { region, weight: NO_WEIGHT, isUnreadable: true };
     }
   }
 
@@ -420,13 +426,17 @@ export class Contents {
     if (this.written.has(partition, markOf(fingerprint, false))) return 'values';
     return this.written.has(partition, markOf(fingerprint, true)) ? 'tombstones' : 'nowhere';
   }
+}
 
-  private footprintOf(object: Uint8Array | undefined, weight: Weight): Footprint {
-    if (object === undefined) return { region: 'nowhere', weight };
-    // An object with a weight has a value, and need not be decoded again.
-    const isApart = weight === NO_WEIGHT && isTombstoneRecord(object);
-    return { region: isApart ? 'tombstones' : 'values', weight };
-  }
+function regionOf(object: Uint8Array | undefined, weight: Weight): Region {
+  if (object === undefined) return 'nowhere';
+  // An object with a weight has a value, and need not be decoded again.
+  return weight === NO_WEIGHT && isTombstoneRecord(object) ? 'tombstones' : 'values';
+}
+
+function footprintIn(row: Row, key: ObjectKey): Footprint {
+  const { region, weight } = row;
+  return { region, weight: weight === UNKNOWN_WEIGHT ? weightOf(key, row.peek()) : weight, isUnreadable: false };
 }
 
 const insertedBytes = (records: readonly LogRecord[]): number =>

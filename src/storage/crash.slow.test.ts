@@ -4,11 +4,11 @@ import { versionOf } from '../../test/support/causality.ts';
 import { MemoryLogDevice, MemoryStateTable } from '../../test/support/memory-devices.ts';
 import {
   bytes,
+  CACHING_LIMITS,
   dot,
   HeldOperations,
   key,
   openTestStore,
-  SMALL_LIMITS,
   type TestStore,
   text,
   turn,
@@ -145,13 +145,13 @@ class Lives {
     if (operations !== undefined) {
       const doomed = new HeldOperations();
       this.attach(doomed);
-      void openTestStore({ log: this.log, state: this.state, limits: SMALL_LIMITS });
+      void openTestStore({ log: this.log, state: this.state, limits: CACHING_LIMITS });
       await turn();
       for (let i = 0; i < operations; i++) await doomed.release();
       this.cutPower(kept);
     }
     this.attach(held);
-    const opening = openTestStore({ log: this.log, state: this.state, limits: SMALL_LIMITS });
+    const opening = openTestStore({ log: this.log, state: this.state, limits: CACHING_LIMITS });
     await turn();
     await held.releaseAll();
     const world = await opening;

@@ -149,7 +149,10 @@ export interface StateWrite {
   readonly value: Uint8Array | undefined;
   /** Whether the key sorts after all others. Appends fill pages: with 1 KB values the file is a third smaller. */
   readonly isLast?: boolean;
-  /** Called before the write resolves, if its search has not found the key. */
+  /**
+   * Called before the write resolves, if its search has not found the key. It may also be called if that has happened
+   * to another such write of the batch.
+   */
   readonly onMissing?: (() => void) | undefined;
 }
 

@@ -16,6 +16,7 @@ import {
 import { type ContractStore, storeContract } from '../../test/support/store-contract.ts';
 import { StoreError } from '../platform/contracts/errors.ts';
 import { metaStateKey, objectStateKey } from './state/state-format.ts';
+import { STORE_LIMITS } from './store-options.ts';
 
 function contractStore(world: TestStore): ContractStore {
   const { store, clock, log, state } = world;
@@ -42,6 +43,7 @@ function contractStore(world: TestStore): ContractStore {
 }
 
 storeContract('the engine over memory', async () => contractStore(await openTestStore()));
+storeContract('the engine with its cache', async () => contractStore(await openTestStore({ limits: STORE_LIMITS })));
 
 /** A store whose device operations wait for the test. */
 async function heldStore(limits = {}): Promise<TestStore & { readonly held: HeldOperations }> {

@@ -167,7 +167,7 @@ export class StorageEngine implements Store, WatchedStore {
   }
 
   meta(key: string): Uint8Array | undefined {
-    return this.contents.meta(key);
+    return this.contents.meta.get(key);
   }
 
   metaWithPrefix(prefix: string): readonly { readonly key: string; readonly value: Uint8Array }[] {
@@ -180,11 +180,11 @@ export class StorageEngine implements Store, WatchedStore {
   }
 
   visitMeta(prefix: string, visit: (key: string, value: Uint8Array | undefined) => void): void {
-    this.contents.visitMeta(prefix, visit);
+    this.contents.meta.visit(prefix, visit);
   }
 
   metaAfter(prefix: string, after: string, limit: number): MetaPage {
-    return this.contents.metaAfter(prefix, after, limit);
+    return this.contents.meta.after(prefix, after, limit);
   }
 
   apply(

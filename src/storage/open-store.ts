@@ -35,7 +35,7 @@ export async function openStore(options: StoreOptions): Promise<StorageEngine> {
   const written = await repair.atStart();
   const { completed, generation = 0 } = tableRecordOf(table) ?? {};
   if (completed !== undefined && segments.length === 0) throw new FatalError(LOG_MISSING);
-  const contents = new Contents(table, limits, generation, written, prefetcher);
+  const contents = new Contents(table, settings, generation, written, prefetcher);
   const mayWrite = async (): Promise<boolean> =>
     !repair.isWaiting && repair.makeWritable(contents.written, contents.lost);
   const counts = (await mayWrite()) ? contents.written.writes([], contents.written.vanished) : [];

@@ -13,7 +13,7 @@ export interface StoreOptions {
   /** How often a commit to the state table or a copy of it was tried again. Default: never. */
   readonly commitRetries?: () => number;
   readonly clock: Clock;
-  /** Varies the delay of checkpoints. Default: each has the longest. */
+  /** Varies the delay of checkpoints, and the hashes of keys in memory. Default: each delay is the longest. */
   readonly random?: Pick<Random, 'next'> | undefined;
   readonly logger: Logger;
   readonly checksum32: Checksum32;
@@ -55,6 +55,10 @@ export interface StoreLimits {
   readonly commitTimeoutMs: number;
   /** Above this the disk is overloaded, and writers are rejected. */
   readonly memtableBytesMax: number;
+  /** Objects that the state table has stay in memory while they fit into this, beside the memtables ... */
+  readonly cachedBytes: number;
+  /** ... and are used for this long: see `RowCache`. */
+  readonly cachedMs: number;
   readonly spareSegments: number;
   /** From this size on, the log gets only the changed parts of an object, if it has the rest. */
   readonly splicedBytes: number;
@@ -70,6 +74,8 @@ export const STORE_LIMITS: StoreLimits = {
   batchBytes: 4 << 20,
   commitTimeoutMs: 30_000,
   memtableBytesMax: 64 << 20,
+  cachedBytes: 64 << 20,
+  cachedMs: 30_000,
   spareSegments: 4,
   splicedBytes: 4096,
   outlinedBytes: 8192,
@@ -83,7 +89,8 @@ export function settingsOf(options: StoreOptions): StoreSettings {
   const limits = { ...STORE_LIMITS, ...options.limits };
   // A small memtable must not be full before its checkpoint is due.
   const checkpointBytes = Math.min(limits.checkpointBytes, limits.memtableBytesMax / 2);
-  return { ...options, pageCache: options.pageCache ?? IN_MEMORY, limits: { ...limits, checkpointBytes } };
+  const cachedBytes = Math.min(limits.cachedBytes, limits.memtableBytesMax);
+  return { ...options, pageCache: options.pageCache ?? IN_MEMORY, limits: { ...limits, checkpointBytes, cachedBytes } };
 }
 
 /** The largest share by which a checkpoint begins early. */

@@ -37,6 +37,8 @@ export interface InProcessOptions {
    * in full.
    */
   readonly remembersWrites?: boolean;
+  /** Whether the stores use no cached rows, so that each read shows what a test has done to a state table. */
+  readonly isUncached?: boolean;
   /** Another cluster on the same network, with the same nodes at other ports. */
   readonly beside?: InProcessCluster;
 }
@@ -76,6 +78,7 @@ export class InProcessCluster {
   /** Set if the nodes have a secret, from their next start. */
   security: PeerSecurity | undefined;
   private readonly network: MemoryNetwork;
+  private readonly isUncached: boolean;
   private readonly indexLimits: IndexLimits | undefined;
   private readonly disks = new Map<string, TestDisk>();
   private readonly running = new Map<string, Running>();
@@ -93,6 +96,7 @@ export class InProcessCluster {
     this.retirementMs = options.retirementMs;
     this.indexLimits = options.indexLimits;
     this.remembersWrites = options.remembersWrites === true;
+    this.isUncached = options.isUncached ?? false;
   }
 
   get ids(): readonly NodeId[] {
@@ -151,7 +155,10 @@ export class InProcessCluster {
         compaction,
         pageCache: this.pageCaches.get(id),
         disk,
-        limits: { memtableBytesMax: (this.configs.get(id) ?? this.config).limits.memtableBytes },
+        limits: {
+          memtableBytesMax: (this.configs.get(id) ?? this.config).limits.memtableBytes,
+          ...(this.isUncached && { cachedMs: 0 }),
+        },
         clock,
         logger,
         checksum32,

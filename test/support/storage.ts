@@ -83,6 +83,9 @@ export const SMALL_LIMITS: Partial<StoreLimits> = {
   ...{ checkpointBytes: 900, batchEntries: 2, spareSegments: 1, splicedBytes: 60 },
 };
 
+/** With a cache that holds only some of the objects. */
+export const CACHING_LIMITS: Partial<StoreLimits> = { ...SMALL_LIMITS, cachedBytes: 2000, cachedMs: 30_000 };
+
 export interface TestStore {
   readonly store: StorageEngine;
   readonly log: MemoryLogDevice;
@@ -103,7 +106,10 @@ export interface TestStoreOptions {
   readonly disk?: DiskOptions;
 }
 
-/** A store over the given devices, or over fresh ones whose operations complete immediately. */
+/**
+ * A store over the given devices, or over fresh ones whose operations complete immediately. Unless `limits` has
+ * `cachedMs`, it uses no cached rows: a read after a checkpoint shows what the state table has.
+ */
 export async function openTestStore(options: TestStoreOptions = {}): Promise<TestStore> {
   const log = options.log ?? new MemoryLogDevice(1024);
   const state = options.state ?? new MemoryStateTable();
@@ -114,7 +120,7 @@ export async function openTestStore(options: TestStoreOptions = {}): Promise<Tes
   const failed = (error: StoreError): void => void failures.push(error);
   const disk = options.disk === undefined ? {} : { disk: options.disk };
   const ports = { log, state, clock, logger, checksum32, pageCache, random };
-  const store = await openStore({ ...ports, failed, limits, probesDisk, ...disk });
+  const store = await openStore({ ...ports, failed, limits: { cachedMs: 0, ...limits }, probesDisk, ...disk });
   return { store, log, state, clock, pacer: new Pacer(clock), logger, failures };
 }
 

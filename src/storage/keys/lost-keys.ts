@@ -38,6 +38,8 @@ export interface LostKeysDeps {
   readonly prefetcher: Prefetcher;
   /** The keys in the memtables. The table's objects of these no longer matter, or are just being written. */
   readonly recentKeys: (partition: Partition) => Iterable<ObjectKey>;
+  /** Called before the listener, for each new fault. */
+  readonly onDamaged: () => void;
   readonly onForgotten: (partition: Partition) => void;
 }
 
@@ -99,9 +101,8 @@ export class LostKeyFinder implements LostKeys {
   private failAsUnordered(partition: Partition): never {
     if (!this.hasHiddenKeys) {
       this.hasHiddenKeys = true;
-      this.needsRepair = true;
       this.detected++;
-      this.listener?.onFault(partition);
+      this.reportFault(partition);
     }
     throw new DamagedData(`Stored data is damaged: keys are out of order (partition ${partition}).`);
   }
@@ -211,11 +212,14 @@ export class LostKeyFinder implements LostKeys {
     if (lost.size > 0) this.byPartition.set(partition, lost);
     else this.byPartition.delete(partition);
     if (isNew) this.detected++;
-    if (isNew || (!this.needsRepair && (hasMisnamed || !isOrdered))) {
-      this.needsRepair = true;
-      this.listener?.onFault(partition);
-    }
+    if (isNew || (!this.needsRepair && (hasMisnamed || !isOrdered))) this.reportFault(partition);
     return isOrdered;
+  }
+
+  private reportFault(partition: Partition): void {
+    this.needsRepair = true;
+    this.deps.onDamaged();
+    this.listener?.onFault(partition);
   }
 
   private readMarks(partition: Partition, missed: Uint8Array | undefined) {

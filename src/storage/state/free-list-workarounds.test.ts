@@ -123,7 +123,8 @@ describe('a failed commit', () => {
   it('reports each missing key once, by the checks of the attempt that succeeds', async () => {
     watchCommits([MISSED_RECORD]);
     const missing: string[] = [];
-    await table.write(['a', 'b'].map((name) => ({ ...put(name), onMissing: () => missing.push(name) })));
+    const replacements = ['a', 'b'].map((name) => ({ ...put(name), onMissing: () => missing.push(name) }));
+    await table.write([...replacements, put('c'), put('d')]);
     expect(missing).toEqual(['b']);
   });
 

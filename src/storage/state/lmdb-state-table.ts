@@ -25,6 +25,7 @@ import {
   TABLE_KEY_BYTES_MAX,
   writtenPagesMax,
 } from './lmdb-file.ts';
+import { MissingKeys } from './missing-keys.ts';
 import type { Extent } from './pages/extents.ts';
 import { LargeValues } from './pages/large-values.ts';
 import { checkHeader } from './pages/meta-pages.ts';
@@ -50,7 +51,7 @@ export interface ColdReads {
  * - `mapSize`: address space only, the file grows with its content; remapping a growing file would stall readers.
  * - no `useWritemap`: a stray pointer could damage the file.
  * - `noReadAhead`, unless a tool reads the whole file: a lookup would read 800 KiB instead of 15, and evict as much.
- * - no compression, cache or encoding: values are checksummed bytes, and the memtable is the cache.
+ * - no compression, cache or encoding: values are checksummed bytes, and the store has a cache of its own.
  */
 export class LmdbStateTable implements CountedTable {
   coldReads: ColdReads = { isCold: () => false, errors: 0 };
@@ -195,22 +196,21 @@ export class LmdbStateTable implements CountedTable {
   async write(batch: readonly StateWrite[]): Promise<void> {
     try {
       await this.preallocate(batch);
-      const areMissing = await this.workarounds.commit(() => this.transact(batch));
-      if (!areMissing.includes(true)) return;
-      for (const [i, write] of batch.filter(({ onMissing }) => onMissing).entries())
-        if (areMissing[i]) write.onMissing?.();
+      for (const { onMissing } of await this.workarounds.commit(() => this.transact(batch))) onMissing?.();
     } catch (error) {
       throw explained(error);
     }
   }
 
-  /** Resolves to whether the key was missing, for each write that has `onMissing`. */
-  private async transact(batch: readonly StateWrite[]): Promise<readonly boolean[]> {
+  /** Resolves to the writes whose `onMissing` is due. */
+  private async transact(batch: readonly StateWrite[]): Promise<readonly StateWrite[]> {
     const checks: Promise<boolean>[] = [];
     try {
+      const missing = new MissingKeys(batch, this);
       const writeAll = (): void => {
-        for (const { key, value, isLast, onMissing } of batch) {
-          if (onMissing !== undefined) checks.push(this.database.ifNoExists(key, doNothing));
+        for (const write of batch) {
+          const { key, value, isLast } = write;
+          if (missing.needsProbe(write)) checks.push(this.database.ifNoExists(key, doNothing));
           if (value === undefined) this.database.remove(key);
           else if (!isLast) this.database.put(key, value);
           else if (this.isOffline) this.database.putSync(key, value, { append: true });
@@ -222,7 +222,7 @@ export class LmdbStateTable implements CountedTable {
       const committed = this.isOffline ? this.database.transactionSync(writeAll) : this.database.batch(writeAll);
       const [, areMissing] = await Promise.all([committed, Promise.all(checks)]);
       this.largeValues.forgetPages();
-      return areMissing;
+      return missing.suspects(areMissing);
     } catch (error) {
       throw await reasonOf(error);
     }

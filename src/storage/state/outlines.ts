@@ -3,7 +3,7 @@ import type { KeyOrder } from '../../core/key-order.ts';
 import { outlineOf } from '../../core/reduction/outline.ts';
 import { StoreError } from '../../platform/contracts/errors.ts';
 import type { StateWrite } from '../devices.ts';
-import type { KeyedEntry } from '../memtable.ts';
+import type { KeyedEntry } from '../merge-sorted.ts';
 import {
   type Bounds,
   boundsAfter,
@@ -81,6 +81,11 @@ export class Outlines {
       left = parts.after;
     }
     yield* valuesIn(left);
+  }
+
+  /** False if an object of this size neither needs an outline, nor can have had one. */
+  mayConcern(partition: Partition, objectBytes: number): boolean {
+    return objectBytes >= this.objectBytesMin || this.isUsed.get(partition) !== false;
   }
 
   /** The writes that give the key this outline, or none. Call it at most once for each key in a checkpoint. */

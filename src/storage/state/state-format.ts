@@ -128,6 +128,24 @@ export function tombstoneStateKey(partition: Partition, key: ObjectKey): Buffer 
   return prefixed(tombstonePrefix(partition), key);
 }
 
+export const KEY_PREFIX_BYTES_MAX = 4;
+
+/** Writes what precedes the text of an object's key, or without a partition of a meta key. Returns where that ends. */
+export function writeKeyPrefix(
+  to: Uint8Array,
+  at: number,
+  partition: Partition | undefined,
+  isTombstone: boolean,
+): number {
+  to[at] = partition === undefined ? META : OBJECTS;
+  if (partition === undefined) return at + 1;
+  to[at + 1] = partition >>> 8;
+  to[at + 2] = partition;
+  if (!isTombstone) return at + KEY_AT;
+  to[at + KEY_AT] = TOMBSTONE;
+  return at + KEY_AT + 1;
+}
+
 function prefixed(prefix: Buffer, key: ObjectKey): Buffer {
   const length = utf8Length(key);
   const bytes = Buffer.allocUnsafe(prefix.length + length);
@@ -326,7 +344,7 @@ export class CheckedTable {
 
   constructor(
     private readonly table: StateTable,
-    private readonly checksum32: Checksum32,
+    readonly checksum32: Checksum32,
   ) {}
 
   get(key: Uint8Array, where: string): Uint8Array | undefined {

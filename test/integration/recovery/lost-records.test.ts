@@ -6,6 +6,7 @@ import { tryStore } from '../../../src/platform/contracts/errors.ts';
 import { UNREADABLE_MS } from '../../../src/replication/recovery/damage-repair.ts';
 import { LOST_FOR_GOOD } from '../../../src/replication/recovery/lost-key-search.ts';
 import { marksKey, metaBounds, metaStateKey, objectStateKey } from '../../../src/storage/state/state-format.ts';
+import { STORE_LIMITS } from '../../../src/storage/store-options.ts';
 import { InProcessCluster, type InProcessOptions } from '../../support/in-process-cluster.ts';
 import { get, put, remove, valuesOf } from '../../support/requests.ts';
 
@@ -143,6 +144,16 @@ it('a write at the owner that has lost a value keeps that value as its sibling',
   expect((await read(cluster, 'n1', 'new', 3)).toSorted()).toEqual(['first', 'second']);
 });
 
+it('a record that is lost while its object is cached is restored by the first read that looks it up again', async () => {
+  const cluster = await filled({ isUncached: false });
+  expect(await read(cluster, 'n1', 'k3', 3)).toEqual(['k3']);
+  lose(cluster, 'n1', 'k3', 'record');
+  expect(await read(cluster, 'n1', 'k3', 3)).toEqual(['k3']);
+  await cluster.pass(STORE_LIMITS.cachedMs);
+  expect(await read(cluster, 'n1', 'k3', 1)).toEqual(['k3']);
+  await expectRestored(cluster, 'n1', 'k3');
+});
+
 it('with two of five nodes down, the value is never absent, and is restored once they are back', async () => {
   const cluster = await filled({ nodes: 5 });
   const [damaged = '', intact = '', down = ''] = cluster.ids.filter((id) => has(cluster, id, 'k3'));
@@ -233,7 +244,7 @@ it('a former owner forgets a record that its disk lost just before the partition
 
 /** Some keys in one partition, in the state table of every owner. */
 async function filled(options: InProcessOptions = {}): Promise<InProcessCluster> {
-  const cluster = new InProcessCluster({ partitions: 1, ...options });
+  const cluster = new InProcessCluster({ partitions: 1, isUncached: true, ...options });
   await cluster.start();
   const w = Math.min(3, cluster.ids.length);
   for (const key of KEYS) await cluster.settle(cluster.node('n1').api.keys.write(put(key, key, { w })));

@@ -88,7 +88,7 @@ export const FREE_LIST_MUTATIONS: readonly Mutation[] = [
   {
     ...INJECTED,
     name: 'a merge of two scans leaves a cursor open',
-    file: 'storage/memtable.js',
+    file: 'storage/merge-sorted.js',
     find: 'first.return?.();',
     replace: '',
     test: 'src/storage/contents.test.ts',

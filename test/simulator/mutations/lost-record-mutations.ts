@@ -32,6 +32,22 @@ export const LOST_RECORD_MUTATIONS: readonly Mutation[] = [
     test: 'src/storage/contents.test.ts',
   },
   {
+    name: 'a cached row hides a damaged record that a scan has found',
+    rule: 'loss-is-noticed',
+    file: 'storage/rows/row-cache.js',
+    find: 'slab.usableUntilMs = Number.NEGATIVE_INFINITY;',
+    replace: '{}',
+    test: 'src/storage/rows/row-cache.test.ts',
+  },
+  {
+    name: 'a checkpoint that only counts the entries does not notice a missed key',
+    rule: 'loss-is-noticed',
+    file: 'storage/state/missing-keys.js',
+    find: 'this.table.entries === entries',
+    replace: 'true',
+    test: 'src/storage/state/missing-keys.slow.test.ts',
+  },
+  {
     name: 'a start without stored fingerprints takes all keys for new ones',
     rule: 'loss-is-noticed',
     file: 'storage/keys/written-keys.js',
@@ -59,8 +75,8 @@ export const LOST_RECORD_MUTATIONS: readonly Mutation[] = [
     name: 'a checkpoint does not notice that it has left the old record of a key',
     rule: 'loss-is-noticed',
     file: 'storage/state/lmdb-state-table.js',
-    find: '!areMissing.includes(true)',
-    replace: 'true',
+    find: 'missing.suspects(areMissing)',
+    replace: '[]',
     test: FLIPPED_KEYS,
   },
   {

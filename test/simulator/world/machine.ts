@@ -70,6 +70,12 @@ type LeftOf = (timeoutMs: number) => number;
 
 const STORE_LIMITS = { checkpointBytes: 4000, checkpointDelayMs: 200, batchEntries: 8, spareSegments: 1 };
 
+/** Small, so that rows are evicted and become outdated within a run. A quarter of the runs use no cached rows. */
+function cacheLimits(seed: number) {
+  const cachedMs = [0, 300, 3000, 30_000][Math.floor(4 * roll(seed, 7001))] ?? 0;
+  return { cachedMs, cachedBytes: Math.floor(2000 * 32 ** roll(seed, 7002)) };
+}
+
 /** A machine with its disk and clock, and the process that runs on it, if one does. */
 export class Machine {
   readonly id: NodeId;
@@ -297,7 +303,11 @@ export class Machine {
       logger,
       checksum32,
       failed,
-      limits: { ...STORE_LIMITS, ...(splicedBytes === undefined ? {} : { splicedBytes, outlinedBytes: splicedBytes }) },
+      limits: {
+        ...STORE_LIMITS,
+        ...cacheLimits(world.seed),
+        ...(splicedBytes === undefined ? {} : { splicedBytes, outlinedBytes: splicedBytes }),
+      },
     });
     if (life.isOver) return;
     const store = new ObservedStore(
