@@ -13,12 +13,7 @@ import {
 import { decodedObjectKey, type ObjectKey, type Partition } from '../../../core/ids.ts';
 import { tryStore } from '../../../platform/contracts/errors.ts';
 import type { MetaChange, Store } from '../../../platform/contracts/ports.ts';
-
-/** The keys of one actor's writes, from the counter `first` on. Dots that were never seen have empty slots. */
-interface ActorKeys {
-  first: number;
-  readonly keys: ObjectKey[];
-}
+import { ActorKeys } from './actor-keys.ts';
 
 const SLOTS_MAX = 262_144;
 /** A dot that is further ahead drops the others: that costs less than the empty slots in between. */
@@ -77,18 +72,18 @@ export class DotLog {
   add(dot: Dot, key: ObjectKey, isDeletion = false): void {
     const { actor, counter } = dot;
     let known = this.actors.get(actor);
-    if (known !== undefined && counter > known.first + known.keys.length + GAP_MAX) {
-      this.forget(actor, known, known.keys.length);
+    if (known !== undefined && counter > known.first + known.length + GAP_MAX) {
+      this.forget(actor, known, known.length);
       known = undefined;
     }
     if (known === undefined) {
-      known = { first: counter, keys: [] };
+      known = new ActorKeys(counter);
       this.actors.set(actor, known);
     }
     if (counter < known.first) return;
-    this.all.size -= known.keys.length;
-    known.keys[counter - known.first] = key;
-    this.all.size += known.keys.length;
+    this.all.size -= known.length;
+    known.set(counter, key, isDeletion);
+    this.all.size += known.length;
     if (isDeletion) {
       this.deletions ??= new Map();
       const older = counter > DELETIONS_WINDOW ? [{ actor, runs: [1, counter - DELETIONS_WINDOW] }] : EMPTY_DOTS;
@@ -102,8 +97,7 @@ export class DotLog {
   }
 
   keyOf({ actor, counter }: Dot): ObjectKey | undefined {
-    const known = this.actors.get(actor);
-    return known?.keys[counter - known.first];
+    return this.actors.get(actor)?.keyOf(counter);
   }
 
   /** Those of these writes that may be to the key. Undefined if they are too many to tell. */
@@ -115,11 +109,13 @@ export class DotLog {
   /** Those of the dots that are writes to this key, or whose key is forgotten. Hot path: others allocate nothing. */
   dotsOf(key: ObjectKey, among: DotSet): readonly Dot[] {
     const found: Dot[] = [];
+    if (among.length === 0) return found;
+    const text = Buffer.from(key);
     for (const { actor, runs } of among) {
-      const { first = 0, keys = [] } = this.actors.get(actor) ?? {};
+      const known = this.actors.get(actor);
       for (let i = 0; i < runs.length; i += 2)
         for (let counter = runs[i] ?? 0; counter <= (runs[i + 1] ?? 0); counter++)
-          if ((keys[counter - first] ?? key) === key) found.push({ actor, counter });
+          if (!known?.hasOtherKey(counter, text)) found.push({ actor, counter });
     }
     return found;
   }
@@ -135,7 +131,7 @@ export class DotLog {
    */
   forgetKnown(clocks: readonly DotSet[]): void {
     for (const [actor, known] of this.actors) {
-      let end = known.first + Math.floor(known.keys.length / 2) - 1;
+      let end = known.first + Math.floor(known.length / 2) - 1;
       for (const causalClock of clocks)
         end = Math.min(end, contiguousUpTo(causalClock, { actor, counter: known.first }));
       if (end >= known.first) this.forget(actor, known, end - known.first + 1);
@@ -143,25 +139,25 @@ export class DotLog {
   }
 
   forgetAll(): void {
-    for (const [actor, known] of this.actors) this.forget(actor, known, known.keys.length);
+    for (const [actor, known] of this.actors) this.forget(actor, known, known.length);
   }
 
   forgetHalf(): void {
-    for (const [actor, known] of this.actors) this.forget(actor, known, Math.ceil(known.keys.length / 2));
+    for (const [actor, known] of this.actors) this.forget(actor, known, Math.ceil(known.length / 2));
   }
 
   private forget(actor: Actor, known: ActorKeys, count: number): void {
     const forgotten: DotSet = [{ actor, runs: [known.first, known.first + count - 1] }];
-    for (const key of known.keys.splice(0, count)) {
+    for (const key of this.deletions?.size ? known.deletedKeys(count) : []) {
       const before = this.deletions?.get(key);
       if (before === undefined) continue;
       const left = subtract(before, forgotten);
       if (left.length > 0) this.deletions?.set(key, left);
       else this.deletions?.delete(key);
     }
-    known.first += count;
+    known.forget(count);
     this.all.size -= count;
-    if (known.keys.length === 0) this.actors.delete(actor);
+    if (known.length === 0) this.actors.delete(actor);
   }
 }
 
@@ -225,16 +221,17 @@ export function restoreDotLog(store: Pick<Store, 'meta'>, partition: Partition, 
 /** The latest writes that fit. For each actor `[actor][first counter][count]`, then per slot `[u8 kind][key]?`. */
 function encodeLog(log: DotLog, bytesMax: number): Uint8Array {
   const out = new ByteWriter().varint(log.actors.size);
-  for (const [actor, { first, keys }] of log.actors) {
+  for (const [actor, known] of log.actors) {
+    const end = known.first + known.length;
     let bytes = 0;
-    let from = keys.length;
-    while (from > 0 && bytes < bytesMax / log.actors.size) bytes += 3 + 2 * (keys[--from]?.length ?? 0);
+    let from = end;
+    while (from > known.first && bytes < bytesMax / log.actors.size) bytes += 3 + 2 * known.bytesOf(--from);
     writeActor(out, actor);
-    out.varint(first + from).varint(keys.length - from);
-    for (let at = from; at < keys.length; at++) {
-      const key = keys[at];
+    out.varint(from).varint(end - from);
+    for (let counter = from; counter < end; counter++) {
+      const key = known.keyOf(counter);
       if (key === undefined) out.u8(EMPTY_SLOT);
-      else out.u8(hasDot(log.deletionsOf(key), { actor, counter: first + at }) ? DELETION : WRITE).string(key);
+      else out.u8(hasDot(log.deletionsOf(key), { actor, counter }) ? DELETION : WRITE).string(key);
     }
   }
   return out.copy();
