@@ -135,7 +135,8 @@ export class Checkpointer {
   /**
    * Yields changes in the order of the state table, so that a transaction changes neighbours. In the order of their
    * arrival, nearly every transaction would touch nearly every page of a partition: with 100,000 keys that wrote 1.4x
-   * as many bytes for each change.
+   * as many bytes for each change. It matters even more for the expiry index, from which each replaced value removes an
+   * entry at a random place.
    *
    * The writes of one change must be in one transaction: each has the digests of the keys. An object that was created
    * and removed since the last checkpoint needs none.
@@ -145,7 +146,8 @@ export class Checkpointer {
     for (const partition of frozen.objects.keys())
       for (const row of frozen.objects.get(partition)?.after(undefined) ?? []) yield this.objectWrites(partition, row);
     yield* buckets.corrections();
-    for (const row of frozen.meta.all()) yield [{ key: row.stateKey, value: row.checkedValue(this.table.checksum32) }];
+    for (const row of frozen.meta.after(undefined))
+      yield [{ key: row.stateKey, value: row.checkedValue(this.table.checksum32) }];
     for (const [partition, missing] of frozen.outlines)
       for (const [key, outline] of missing) yield outlines.writes(partition, key, outline);
     for (const removal of outlines.outdated()) yield [removal];

@@ -25,8 +25,6 @@ export const NO_FOOTPRINT: Footprint = { region: 'nowhere', weight: NO_WEIGHT, i
 
 /** What a key counts beyond its text and value: the rest of its row, its slots in index and list, and its sorting. */
 const ENTRY_BYTES = 120;
-/** If one partition fills the memtable, a checkpoint would take 150 ms to sort all its keys at once. */
-const UNSORTED_MAX = 4096;
 
 /** The latest change of each key that is in the log and not yet in the state table. */
 export class Memtable {
@@ -78,7 +76,6 @@ export class Memtable {
       this.goneValues += Number(replaced.region === 'values') - Number(change.region === 'values');
     const row = this.objectRows.put(slab, key, before, change.region, change.weight, change.value);
     this.add(list, key, row, own, stored, change);
-    if (own === undefined && list.length % UNSORTED_MAX === 0) list.sort();
   }
 
   putMeta(key: RowKey, value: Uint8Array | undefined, sequence: Sequence): void {

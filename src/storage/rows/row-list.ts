@@ -14,13 +14,18 @@ interface Cursor {
   row: Row | undefined;
 }
 
+/** If one list fills the memtable, a checkpoint would take 150 ms to sort all its keys at once. */
+const UNSORTED_MAX = 4096;
+/** Runs are not merged beyond this length, for the same reason. */
+const RUN_LENGTH_MAX = 4 * UNSORTED_MAX;
+
 const searched = new RowKey();
 
 /**
  * The rows of one partition, or the meta records, in one memtable: the latest of each key. A key keeps the position at
- * which it was added. Keys are sorted on demand, so a list that is never scanned costs nothing.
+ * which it was added. New keys are sorted on demand, or when there are many.
  *
- * They are in sorted runs, each more than twice as long as the next one (logarithmic method). So a key moves about
+ * They are in sorted runs, each more than twice as long as the next one up to a limit (logarithmic method). So a key moves about
  * log2(n) times in all, however many scans come between n insertions. In a single run every scan would move all keys.
  */
 export class RowList {
@@ -38,6 +43,7 @@ export class RowList {
 
   set(position: number, row: Row): void {
     this.addresses[position] = row.address;
+    if (this.length - this.sorted === UNSORTED_MAX) this.sort();
   }
 
   at(position: number): Row {
@@ -73,13 +79,13 @@ export class RowList {
   }
 
   /** Sorts the keys that are new since the last call. */
-  sort(): readonly Run[] {
+  private sort(): readonly Run[] {
     if (this.sorted === this.length) return this.runs;
     const kept = [...this.runs];
     let last: Row[] = [];
     while (this.sorted < this.length) last.push(this.at(this.sorted++));
     last.sort(compareRows);
-    for (let run = kept.at(-1); run !== undefined && run.length <= 2 * last.length; run = kept.at(-1)) {
+    for (let run = kept.at(-1); run !== undefined && shouldMerge(run, last); run = kept.at(-1)) {
       kept.pop();
       // TimSort detects the two runs and merges them: two comparisons for each key.
       last = [...run.map((position) => this.at(position)), ...last].sort(compareRows);
@@ -100,5 +106,8 @@ export class RowList {
     return isReverse ? bisect(run.length, (at) => compared(at) < 0) - 1 : bisect(run.length, (at) => compared(at) <= 0);
   }
 }
+
+const shouldMerge = (run: Run, next: readonly Row[]): boolean =>
+  run.length <= 2 * next.length && run.length + next.length <= RUN_LENGTH_MAX;
 
 const compareRows = (a: Row, b: Row): number => a.compare(b);

@@ -122,6 +122,13 @@ describe('a list of rows', () => {
     );
   });
 
+  it('is in order even if it is too long for one run', () => {
+    const { list, put } = emptyList();
+    const keys = Array.from({ length: 40_000 }, (_, i) => `${(i * 7919) % 40_000}`);
+    for (const one of keys) put(one);
+    expect(textsOf(list.after(undefined)).join()).toBe(keys.sort().join());
+  });
+
   it('has those of the moment of the question, whatever comes while they are taken', () => {
     const { list, put } = emptyList();
     for (const name of ['a', 'c']) put(name);

@@ -1,36 +1,21 @@
 import type { Container } from '../../../core/causality/container.ts';
-import { difference, NO_SIBLINGS, type Sibling, type Siblings } from '../../../core/causality/sibling-list.ts';
+import { difference, type Sibling, type Siblings } from '../../../core/causality/sibling-list.ts';
 import { timestampMs } from '../../../core/causality/timestamp.ts';
 import { orphanedExpiries } from '../../../core/crdt/expiry-entry.ts';
-import {
-  compareKeys,
-  decodedObjectKey,
-  type ObjectKey,
-  type Partition,
-  partition as partitionOf,
-} from '../../../core/ids.ts';
+import { compareKeys, type ObjectKey, type Partition } from '../../../core/ids.ts';
 import { arePermanent, dueMsOf, lastTimestamp } from '../../../core/reduction/reduction.ts';
 import { statsOf } from '../../../core/versions/sibling-stats.ts';
-import type { MetaPage, Store } from '../../../platform/contracts/ports.ts';
+import type { MetaChange, MetaPage, Store } from '../../../platform/contracts/ports.ts';
+import { DUE, type DueKey, KEPT, parseRecord, recordOf, timeOf } from './expiry-records.ts';
 
-export interface DueKey {
-  readonly record: string;
-  readonly dueMs: number;
-  readonly partition: Partition;
-  readonly key: ObjectKey;
-}
-
-/** `due/MS-IN-BASE-36/PARTITION/OBJECT-KEY`, without a value: ordered by time. */
-const DUE = 'due/';
-/** The same for postponed keys that have only tombstones. */
-const KEPT = 'kept/';
-const MS_DIGITS = 10;
 const READ_ENTRIES = 256;
 
 /** Everything up to `lastRecord` has been returned. */
 interface IndexCursor {
   readonly prefix: string;
   lastRecord: string;
+  /** No entry up to `lastRecord` has a later time. */
+  lastMs: number;
   /** There is nothing after `lastRecord` before this time. */
   nextMs: number;
   /** Whether due entries are left after the last page. */
@@ -42,6 +27,7 @@ interface IndexCursor {
 const newCursor = (prefix: string): IndexCursor => ({
   prefix,
   lastRecord: prefix,
+  lastMs: Number.NEGATIVE_INFINITY,
   nextMs: 0,
   hasBacklog: false,
   missedMs: undefined,
@@ -49,8 +35,9 @@ const newCursor = (prefix: string): IndexCursor => ({
 
 /** A cursor finishes its backlog first. Otherwise late entries could keep it among those that it has just removed. */
 function rewind(cursor: IndexCursor, dueMs: number): void {
-  const before = cursor.prefix + timeOf(dueMs);
   cursor.nextMs = Math.min(cursor.nextMs, dueMs);
+  if (dueMs > cursor.lastMs) return;
+  const before = cursor.prefix + timeOf(dueMs);
   if (compareKeys(before, cursor.lastRecord) >= 0) return;
   if (cursor.hasBacklog) cursor.missedMs = Math.min(dueMs, cursor.missedMs ?? dueMs);
   else cursor.lastRecord = before;
@@ -91,19 +78,21 @@ export class ExpiryIndex {
   ): void {
     if (arePermanent(changed.removed) && arePermanent(changed.added)) return;
     for (const dueMs of orphanTimesOf(after.siblings)) this.add(partition, key, dueMs);
-    const obsolete = new Set(dueTimesOf(changed.removed));
-    const left = obsolete.size === 0 ? NO_SIBLINGS : statsOf(after.siblings).collectable;
-    for (const one of left) if (obsolete.delete(dueMsOf(one) ?? 0) && obsolete.size === 0) break;
-    const changes = [
-      ...[...obsolete].map((dueMs) => ({ dueMs, value: undefined })),
-      ...dueTimesOf(changed.added).map((dueMs) => ({ dueMs, value: NO_VALUE })),
-    ];
+    this.replace(partition, key, obsoleteTimesOf(changed.removed, after.siblings), dueTimesOf(changed.added));
+  }
+
+  /** Removes and adds entries of a key, in one change. No sibling that stays may be due at an `obsolete` time. */
+  replace(partition: Partition, key: ObjectKey, obsolete: readonly number[], added: readonly number[]): void {
+    const changes: MetaChange[] = [];
+    for (const dueMs of obsolete) changes.push({ key: recordOf(partition, key, dueMs), value: undefined });
+    for (const dueMs of added) {
+      this.rewindTo(dueMs);
+      changes.push({ key: recordOf(partition, key, dueMs), value: NO_VALUE });
+    }
     if (changes.length === 0) return;
-    for (const { dueMs, value } of changes) if (value !== undefined) this.rewindTo(dueMs);
-    const records = changes.map(({ dueMs, value }) => ({ key: recordOf(partition, key, dueMs), value }));
     // An added entry stays even if it was just returned: an expired value may leave a tombstone that is due already.
-    for (const record of records) this.returned.delete(record.key);
-    this.store.applyMeta(records);
+    if (this.returned.size > 0) for (const change of changes) this.returned.delete(change.key);
+    this.store.applyMeta(changes);
   }
 
   /** Adds missing entries of a stored key, when all are scanned after a start. */
@@ -134,7 +123,7 @@ export class ExpiryIndex {
   *dueBy(nowMs: number): Generator<DueKey, void> {
     for (let after: string | undefined = DUE; after !== undefined; ) {
       const page: MetaPage = this.store.metaAfter(DUE, after, READ_ENTRIES);
-      for (const entry of page.keys.map(parse)) {
+      for (const entry of page.keys.map(parseRecord)) {
         if (entry.dueMs > nowMs) return;
         yield entry;
       }
@@ -149,14 +138,16 @@ export class ExpiryIndex {
   next(cursor: IndexCursor, untilMs: number, limit: number): readonly DueKey[] {
     if (untilMs < cursor.nextMs) return [];
     const { keys, resumeAfter } = this.store.metaAfter(cursor.prefix, cursor.lastRecord, limit);
-    const following = keys.map(parse);
+    const following = keys.map(parseRecord);
     const due = following.filter(({ dueMs }) => dueMs <= untilMs);
     const later = following[due.length];
     if (later === undefined && resumeAfter !== undefined) {
       cursor.lastRecord = resumeAfter;
-      cursor.nextMs = parse(resumeAfter).dueMs;
+      cursor.nextMs = parseRecord(resumeAfter).dueMs;
+      cursor.lastMs = cursor.nextMs;
     } else {
       cursor.lastRecord = due.at(-1)?.record ?? cursor.lastRecord;
+      cursor.lastMs = due.at(-1)?.dueMs ?? cursor.lastMs;
       cursor.nextMs = later?.dueMs ?? Number.POSITIVE_INFINITY;
     }
     cursor.hasBacklog = Number.isFinite(cursor.nextMs) && cursor.nextMs <= untilMs;
@@ -176,16 +167,33 @@ export class ExpiryIndex {
 
   /** Moves the cursors back for a new entry that they have passed: a value may have expired before it arrives. */
   private rewindTo(dueMs: number, prefix = DUE): void {
-    for (const cursor of prefix === DUE ? [this.dueCursor, this.retryCursor] : [this.tombstoneCursor])
-      rewind(cursor, dueMs);
+    if (prefix === KEPT) return rewind(this.tombstoneCursor, dueMs);
+    rewind(this.dueCursor, dueMs);
+    rewind(this.retryCursor, dueMs);
   }
 }
 
 function dueTimesOf(siblings: readonly Sibling[]): readonly number[] {
   if (arePermanent(siblings)) return NO_TIMES;
-  const times = statsOf(siblings).collectable.flatMap((one) => dueMsOf(one) ?? []);
+  const times: number[] = [];
+  for (const one of collectableOf(siblings)) {
+    const dueMs = dueMsOf(one);
+    if (dueMs !== undefined) times.push(dueMs);
+  }
   return times.length < 2 ? times : [...new Set(times)];
 }
+
+/** The times of the removed siblings at which none of those that are `left` is due. */
+function obsoleteTimesOf(removed: Siblings, left: Siblings): readonly number[] {
+  const times = dueTimesOf(removed);
+  if (times.length === 0) return times;
+  if (times.length === 1) return collectableOf(left).some((one) => dueMsOf(one) === times[0]) ? NO_TIMES : times;
+  const obsolete = new Set(times);
+  for (const one of collectableOf(left)) if (obsolete.delete(dueMsOf(one) ?? 0) && obsolete.size === 0) break;
+  return [...obsolete];
+}
+
+const collectableOf = (siblings: Siblings): Siblings => statsOf(siblings).collectable;
 
 /** What removals have left of a set or map is due at once. */
 function orphanTimesOf(siblings: Siblings): readonly number[] {
@@ -196,21 +204,3 @@ function orphanTimesOf(siblings: Siblings): readonly number[] {
 const NO_TIMES: readonly number[] = [];
 
 const NO_VALUE = new Uint8Array(0);
-
-function recordOf(partition: Partition, key: ObjectKey, dueMs: number, prefix = DUE): string {
-  return `${prefix}${timeOf(dueMs)}/${partition}/${key}`;
-}
-
-const timeOf = (dueMs: number): string => dueMs.toString(36).padStart(MS_DIGITS, '0');
-
-function parse(record: string): DueKey {
-  const start = record.indexOf('/') + 1;
-  const time = start + MS_DIGITS;
-  const end = record.indexOf('/', time + 1);
-  return {
-    record,
-    dueMs: Number.parseInt(record.slice(start, time), 36),
-    partition: partitionOf(Number(record.slice(time + 1, end))),
-    key: decodedObjectKey(record.slice(end + 1)),
-  };
-}
