@@ -6,13 +6,13 @@ export type Fingerprint = number;
 export const fingerprintOf = (key: ObjectKey): Fingerprint => fingerprintAt(Buffer.from(key), 0);
 
 /**
- * The fingerprint of the UTF-8 key that fills `bytes` from `start` on. Two multiplicative hashes of 32 bits, each mixed
+ * The fingerprint of the UTF-8 key in `bytes` from `start` to `end`. Two multiplicative hashes of 32 bits, each mixed
  * into the other at the end. It takes a fraction of a call into WebAssembly, and every lookup hashes its key.
  */
-export function fingerprintAt(bytes: Uint8Array, start: number): Fingerprint {
+export function fingerprintAt(bytes: Uint8Array, start: number, end = bytes.length): Fingerprint {
   let low = 0x811c9dc5;
   let high = 0x9e3779b9;
-  for (let i = start; i < bytes.length; i++) {
+  for (let i = start; i < end; i++) {
     const byte = bytes[i] ?? 0;
     low = Math.imul(low ^ byte, 0x9e3779b1);
     high = Math.imul(high ^ byte, 0x5f356495);

@@ -1,22 +1,20 @@
 import { type DotSet, union } from '../core/causality/dot-set.ts';
 import { decodedObjectKey, type ObjectKey, type Partition } from '../core/ids.ts';
 import { invariant } from '../core/invariant.ts';
-import { fingerprintOf } from '../core/key-fingerprint.ts';
 import { ASCENDING, type KeyOrder } from '../core/key-order.ts';
 import { NO_WEIGHT, type Weight, weightOf } from '../core/reduction/weight.ts';
 import { isTombstoneRecord } from '../core/versions/tombstone.ts';
-import { StoreError } from '../platform/contracts/errors.ts';
 import type { OutlineScan, Sequence, StoredObject } from '../platform/contracts/ports.ts';
 import { StoredCounts } from './bucket-counts.ts';
 import { CausalClocks } from './causal-clocks.ts';
-import { markOf } from './keys/key-set.ts';
 import { LostKeyFinder } from './keys/lost-keys.ts';
 import { verifiedRange } from './keys/verified-range.ts';
 import type { WrittenKeys } from './keys/written-keys.ts';
 import type { LogRecord, ObjectRecord } from './log/log-format.ts';
-import { Memtable, NO_FOOTPRINT } from './memtable.ts';
+import { Memtable } from './memtable.ts';
 import { type KeyedEntry, mergeSorted, NO_ENTRIES } from './merge-sorted.ts';
 import { MetaRecords } from './meta-records.ts';
+import { ObjectLookup } from './object-lookup.ts';
 import type { Prefetcher } from './prefetcher.ts';
 import { type Footprint, type Region, type Row, SLAB_BYTES_MAX } from './rows/row.ts';
 import { RowCache, UNKNOWN_WEIGHT } from './rows/row-cache.ts';
@@ -43,8 +41,6 @@ import {
 } from './state/state-format.ts';
 import type { StoreSettings } from './store-options.ts';
 
-/** One in this many new keys is searched for. */
-const NEW_KEYS_PER_PROBE = 64;
 /** A small cache has smaller slabs, so that it too is dropped in many steps. */
 const CACHED_SLABS_MIN = 16;
 
@@ -52,13 +48,6 @@ export interface ScanMode {
   readonly form: 'objects' | 'outlines';
   /** Whether there is space for outlines that are found to be missing. */
   readonly addsOutlines: boolean;
-}
-
-interface TableRead {
-  readonly partition: Partition;
-  readonly key: ObjectKey;
-  readonly region: Region;
-  readonly value: Uint8Array | undefined;
 }
 
 /**
@@ -81,9 +70,7 @@ export class Contents {
   private readonly rows: RowTable;
   private readonly rowKey: RowKey;
   private readonly cache: RowCache;
-  /** The key that was read from the table last, just before its change. The cache has no large or absent objects. */
-  private last: TableRead | undefined;
-  private newKeys = 0;
+  private readonly stored: ObjectLookup;
 
   constructor(
     private readonly table: CheckedTable,
@@ -121,6 +108,7 @@ export class Contents {
         this.buckets.loseTrack(partition);
       },
     });
+    this.stored = new ObjectLookup(table, written, this.lost, prefetcher, this.rowKey);
     this.objects = this.written.total;
   }
 
@@ -161,11 +149,12 @@ export class Contents {
   ): void {
     const row = this.rowOf(partition, key);
     const before =
-      row !== undefined && this.isUsable(row) ? footprintIn(row, key) : this.storedFootprint(partition, key);
+      row !== undefined && this.isUsable(row) ? footprintIn(row, key) : this.stored.footprintOf(partition, key);
+    if (before.isUnreadable) this.buckets.loseTrack(partition);
     const region = regionOf(object, weight);
     this.objects += Number(region !== 'nowhere') - Number(before.region !== 'nowhere');
     this.buckets.change(partition, key, before.weight, weight);
-    this.last = undefined;
+    this.stored.forgetLast();
     this.active.putObject(partition, this.rowKey.of(partition, key), row, before, {
       sequence,
       value: object,
@@ -202,32 +191,11 @@ export class Contents {
   read(partition: Partition, key: ObjectKey): Uint8Array | undefined {
     const row = this.rowOf(partition, key);
     if (row !== undefined && this.isUsable(row)) return row.value;
-    const { region, value } = this.readStored(partition, key);
-    if (value === undefined) return undefined;
-    this.cache.keep(this.rowKey.of(partition, key), row, region, value);
+    const found = this.stored.read(partition, key);
+    if (found === undefined) return undefined;
+    this.cache.keep(this.rowKey.of(partition, key), row, found.region, found.value);
     this.trimCache();
-    return value;
-  }
-
-  private readStored(partition: Partition, key: ObjectKey): TableRead {
-    let region: Region = 'values';
-    const stateKey = objectStateKey(partition, key);
-    let value = this.getWritten(partition, stateKey);
-    if (value === undefined && this.written.hasTombstonesIn(partition)) {
-      region = 'tombstones';
-      value = this.getWritten(partition, tombstoneStateKey(partition, key));
-    }
-    if (value === undefined) this.lost.confirmAbsent(partition, stateKey);
-    this.last = { partition, key, region: value === undefined ? 'nowhere' : region, value };
-    return this.last;
-  }
-
-  private getWritten(partition: Partition, stateKey: Buffer): Uint8Array | undefined {
-    return this.isWritten(partition, stateKey) ? this.lookUp(partition, stateKey) : undefined;
-  }
-
-  private lookUp(partition: Partition, stateKey: Buffer): Uint8Array | undefined {
-    return this.prefetcher.watch(() => this.table.get(stateKey, `an object of partition ${partition}`));
+    return found.value;
   }
 
   /**
@@ -401,30 +369,6 @@ export class Contents {
   private recent(partition: Partition, key: ObjectKey): Row | undefined {
     const row = this.rowOf(partition, key);
     return row?.slab.memtable === undefined ? undefined : row;
-  }
-
-  /** The footprint of a key that has no usable row and is about to be replaced. Its object may be damaged or lost. */
-  private storedFootprint(partition: Partition, key: ObjectKey): Footprint {
-    const { last } = this;
-    try {
-      const { region, value } =
-        last?.partition === partition && last.key === key ? last : this.readStored(partition, key);
-      // Without page faults, nothing would be prefetched for a load of new keys until its checkpoint is under way.
-      if (region === 'nowhere' && ++this.newKeys % NEW_KEYS_PER_PROBE === 0)
-        this.lookUp(partition, objectStateKey(partition, key));
-      return value === undefined ? NO_FOOTPRINT : { region, weight: weightOf(key, value), isUnreadable: false };
-    } catch (error) {
-      if (!(error instanceof StoreError)) throw error;
-      const region = this.writtenRegion(partition, key);
-      this.buckets.loseTrack(partition);
-      return { region, weight: NO_WEIGHT, isUnreadable: true };
-    }
-  }
-
-  private writtenRegion(partition: Partition, key: ObjectKey): Region {
-    const fingerprint = fingerprintOf(key);
-    if (this.written.has(partition, markOf(fingerprint, false))) return 'values';
-    return this.written.has(partition, markOf(fingerprint, true)) ? 'tombstones' : 'nowhere';
   }
 }
 

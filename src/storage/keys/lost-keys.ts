@@ -14,7 +14,6 @@ import {
   isSameObject,
   keyAfter,
   objectBounds,
-  objectFingerprint,
   objectMark,
   objectStateKey,
   tombstoneBounds,
@@ -68,14 +67,13 @@ export class LostKeyFinder implements LostKeys {
   }
 
   /**
-   * Call it if the table has no object under `stateKey`, nor a tombstone of that key. It reads the table only if the key
-   * has a mark, so the usual miss costs a hash. Errors: storage-failed, if the object is lost.
+   * Call it if the table has no object with this key, nor a tombstone. It reads the table only if the key has a
+   * mark. Errors: storage-failed, if the object is lost.
    */
-  confirmAbsent(partition: Partition, stateKey: Uint8Array): void {
-    const fingerprint = objectFingerprint(stateKey);
+  confirmAbsent(partition: Partition, key: ObjectKey, fingerprint: Fingerprint): void {
     if (!this.hasMark(partition, fingerprint)) return;
     // The mark may be that of another key with the same fingerprint.
-    if (!this.isLost(partition, fingerprint)) this.compare(partition, stateKey);
+    if (!this.isLost(partition, fingerprint)) this.compare(partition, objectStateKey(partition, key));
     if (this.isLost(partition, fingerprint)) throw lostRecord(partition);
   }
 

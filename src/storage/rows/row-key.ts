@@ -1,5 +1,5 @@
 import type { Partition } from '../../core/ids.ts';
-import { mix32 } from '../../core/key-fingerprint.ts';
+import { type Fingerprint, fingerprintAt, mix32 } from '../../core/key-fingerprint.ts';
 
 const INITIAL_BYTES = 256;
 
@@ -26,6 +26,10 @@ export class RowKey {
     this.partition = partition;
     this.hash = mix32(this.textHash + (partition ?? 0)) | 0;
     return this;
+  }
+
+  get fingerprint(): Fingerprint {
+    return fingerprintAt(this.bytes, 0, this.length);
   }
 
   private encode(text: string): void {

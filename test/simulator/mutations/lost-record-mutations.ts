@@ -8,8 +8,8 @@ export const LOST_RECORD_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a record that a running node has lost counts as absent',
     rule: 'loss-is-noticed',
-    file: 'storage/contents.js',
-    find: 'this.lost.confirmAbsent(partition, stateKey);',
+    file: 'storage/object-lookup.js',
+    find: 'this.lost.confirmAbsent(partition, key, fingerprint);',
     replace: '{}',
     checkers: [
       'acknowledged writes',
@@ -26,9 +26,9 @@ export const LOST_RECORD_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a read takes a record that has no fingerprint',
     rule: 'loss-is-noticed',
-    file: 'storage/contents.js',
-    find: 'this.isWritten(partition, stateKey) ?',
-    replace: 'true ?',
+    file: 'storage/object-lookup.js',
+    find: '!this.written.has(partition, markOf(fingerprint, isTombstone))',
+    replace: 'false',
     test: 'src/storage/contents.test.ts',
   },
   {
