@@ -25,6 +25,7 @@ import {
   equalDotSets,
   hasDot,
   isSubset,
+  isSubsetBeside,
   lastCounter,
   readDotSet,
   runCount,
@@ -131,6 +132,21 @@ describe('dot set', () => {
         expect(walk(addDot(a, one))).toEqual(walk(union(a, dotSetOf([one]))));
       }),
     );
+  });
+
+  it('is a subset beside a dot only if the other set would have all of it with that dot', () => {
+    fc.assert(
+      fc.property(anyDotSet, anyDot, anyDots, (set, next, more) => {
+        const larger = addDots(addDot(set, next), more.slice(0, more.length % 2));
+        if (isSubsetBeside(next, larger, set)) expect(isSubset(larger, addDot(set, next))).toBe(true);
+      }),
+      { numRuns: runs(1000) },
+    );
+    const clock = dots('1.1.1', '2.1.1');
+    expect([dot('1.1.2'), dot('1.1.3')].map((next) => isSubsetBeside(next, addDot(clock, next), clock))).toEqual([
+      true,
+      false,
+    ]);
   });
 
   it('takes many dots as it takes one after the other', () => {

@@ -214,6 +214,22 @@ export function isSubset(a: DotSet, b: DotSet): boolean {
   return true;
 }
 
+/**
+ * Whether `b` has all of `a` but the dot, which continues a run of `b`. It may be false if they differ in their
+ * actors or have gaps. It allocates nothing: this is how the context of most writes relates to the clock of an owner.
+ */
+export function isSubsetBeside({ actor, counter }: Dot, a: DotSet, b: DotSet): boolean {
+  if (a.length !== b.length) return false;
+  for (let at = 0; at < a.length; at++) {
+    const [inner, outer] = [a[at], b[at]];
+    if (inner === undefined || inner.actor !== outer?.actor) return false;
+    const { runs } = inner;
+    const isNext = inner.actor === actor && runs.length === 2 && runs[1] === counter && outer.runs[1] === counter - 1;
+    if (isNext ? runs[0] !== outer.runs[0] : !includesRuns(outer.runs, runs)) return false;
+  }
+  return true;
+}
+
 export function equalDotSets(a: DotSet, b: DotSet): boolean {
   return a.length === b.length && isSubset(a, b) && isSubset(b, a);
 }
@@ -239,7 +255,9 @@ export function* dotsIn(set: DotSet): Generator<Dot> {
 
 /** The number of runs. The set's size in memory and on the wire grows with it. */
 export function runCount(set: DotSet): number {
-  return set.reduce((count, entry) => count + entry.runs.length / 2, 0);
+  let bounds = 0;
+  for (const { runs } of set) bounds += runs.length;
+  return bounds / 2;
 }
 
 /** Wire and disk form: the number of entries, then the actor and the runs of each. */

@@ -107,6 +107,7 @@ export interface Difference {
 
 export function difference(before: Siblings, after: Siblings): Difference {
   if (before === after) return NO_DIFFERENCE;
+  if (before.length + after.length <= 2 && before[0] !== after[0]) return { removed: before, added: after };
   const derivation = derivationOf(after);
   if (derivation?.before === before) return { removed: derivation.removed, added: derivation.added };
   const shorter = Math.min(before.length, after.length);

@@ -27,8 +27,7 @@ import { withoutMarkPages } from '../causality/container.ts';
 import { sameDot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { timestampMs } from '../causality/timestamp.ts';
-import { isMarkPage } from '../causality/version-flags.ts';
-import { isPlain } from '../versions/encoded-version.ts';
+import { HAS_RECEIPTS, hasAnyFlag, isMarkPage } from '../causality/version-flags.ts';
 import { withTimestamp } from '../versions/legacy-receipts.ts';
 import { type EncodedReceipt, NO_RECEIPTS } from '../versions/receipt.ts';
 import { type HeadWithReceipts, headOf, headWithReceipts, ownReceipt, withHead } from '../versions/version.ts';
@@ -49,7 +48,7 @@ export interface ReceiptHolder extends Pick<HeadWithReceipts, 'timestamp' | 'rec
 
 /** The receipts that a write inherits from the siblings that it replaces. `seen` are those in the client's context. */
 export function receiptsOf(siblings: readonly Sibling[], seen = NO_RECEIPTS): readonly EncodedReceipt[] {
-  if (seen.length === 0 && siblings.every(({ version }) => isPlain(version))) return NO_RECEIPTS;
+  if (seen.length === 0 && !siblings.some(mayHaveReceipts)) return NO_RECEIPTS;
   const heads = withoutMarkPages(siblings).map(withHead);
   const missing = withoutReceiptsOf(heads, seen);
   const [first] = heads;
@@ -58,6 +57,8 @@ export function receiptsOf(siblings: readonly Sibling[], seen = NO_RECEIPTS): re
   const quotas = new ReceiptQuotas();
   return timestamped(first).filter((receipt) => quotas.admit(receipt));
 }
+
+const mayHaveReceipts = ({ version }: Sibling): boolean => hasAnyFlag(version, HAS_RECEIPTS);
 
 /** The receipts that the quotas admit, one for each name. Each list has its latest one first. */
 export function latestReceipts(

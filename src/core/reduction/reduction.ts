@@ -126,5 +126,7 @@ export function permanentDifference(before: Siblings, after: Siblings, changed: 
 const areIndependent = (siblings: Siblings): boolean => arePermanent(siblings) || onlyReceiptsExpire(siblings);
 
 export function lastTimestamp(siblings: Siblings): Timestamp {
-  return siblings.reduce((last, { version }) => Math.max(last, timestampOf(version)) as Timestamp, NO_TIMESTAMP);
+  let last = NO_TIMESTAMP;
+  for (const { version } of siblings) last = Math.max(last, timestampOf(version)) as Timestamp;
+  return last;
 }

@@ -8,7 +8,7 @@
 
 import { type Container, hasSeen, strip } from '../causality/container.ts';
 import { type Dot, sameDot } from '../causality/dot.ts';
-import { type DotSet, hasDot, union } from '../causality/dot-set.ts';
+import { type DotSet, dotSetOf, EMPTY_DOTS, hasDot, isSubsetBeside, union } from '../causality/dot-set.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { FORMAT, HAS_RECEIPTS, hasAnyFlag } from '../causality/version-flags.ts';
 import { RECEIPTS_KEPT } from '../idempotency/receipt-quotas.ts';
@@ -37,8 +37,10 @@ export function replacesWhole(mine: Container, { container, dots }: Arrival, cau
 
 /** What the owner stores, if {@link replacesWhole}. */
 export function replacementOf(mine: Container, { container, dots }: Arrival, causalClock: DotSet): Container {
-  const gained = dots.map(({ actor, counter }) => ({ actor, runs: [counter, counter] }));
-  return strip({ siblings: container.siblings, context: union(mine.context, container.context) }, causalClock, gained);
+  const { siblings } = container;
+  const context = union(mine.context, container.context);
+  if (dots[0] !== undefined && isSubsetBeside(dots[0], context, causalClock)) return { siblings, context: EMPTY_DOTS };
+  return strip({ siblings, context }, causalClock, dotSetOf(dots));
 }
 
 /** A value or a tombstone. The other formats have a touch or a page of marks, or are without an order. */

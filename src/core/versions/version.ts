@@ -21,7 +21,7 @@ import {
   IS_TOMBSTONE,
 } from '../causality/version-flags.ts';
 import { PAGED_TYPE, totalsOfHead } from '../pages/head.ts';
-import { TIMESTAMP_AT, varintAt } from './encoded-version.ts';
+import { afterVarint, TIMESTAMP_AT, varintAt } from './encoded-version.ts';
 import { readLegacyReceipts, withTimestamps } from './legacy-receipts.ts';
 import { type EncodedReceipt, NO_RECEIPTS, readReceipts, writeReceipts } from './receipt.ts';
 
@@ -197,6 +197,12 @@ export function contentBytesOf(version: Uint8Array): number {
 
 /** The size of all that follows the head: value, content type and metadata. 0 if the version cannot be read. */
 export function bodyBytesOf(version: Uint8Array): number {
+  const flags = version[1] ?? 0;
+  if (version[0] === FORMAT && (flags & ~(EXPIRES | HAS_READ_MAJORITY)) === 0) {
+    // The head of most values has only their times.
+    const at = afterVarint(version, TIMESTAMP_AT);
+    return Math.max(0, version.length - ((flags & EXPIRES) === 0 ? at : afterVarint(version, at)));
+  }
   const source = new ByteReader(version);
   try {
     readHead(source, 0);

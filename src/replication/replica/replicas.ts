@@ -13,7 +13,7 @@ import type { NodeId, ObjectKey, Partition } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
 import { PartitionMap } from '../../core/partition-map.ts';
 import { isCopyOf } from '../../core/races/put-copies.ts';
-import { pendingChange } from '../../core/reduction/reconcile.ts';
+import { ownDeletesOf, pendingChange } from '../../core/reduction/reconcile.ts';
 import { reduce, visible } from '../../core/reduction/reduction.ts';
 import { isTombstone } from '../../core/versions/encoded-version.ts';
 import { LWW_FOREVER } from '../../core/versions/kind.ts';
@@ -183,12 +183,13 @@ export class Replicas {
     // No client has seen the losing siblings, so its context need not cover them.
     const current = replica.reduced(key, before);
     const made = versions.make(write, dot, current.stored, causalClock, mayContinue, partition);
-    const committed = replica.commit(key, before, pendingChange(made.stored, made.dots, current.owesWrite), (after) => {
-      if (write.change.kind !== 'delete') this.checkLimits(replica, key, before, after);
-    });
-    const { stored, ownDeletes } = committed;
+    const change = replica.settled(key, pendingChange(made.stored, made.dots, current.owesWrite));
+    const { stored } = change;
+    const ownDeletes = ownDeletesOf(change);
+    if (write.change.kind !== 'delete') this.checkLimits(replica, key, before, stored);
+    const installed = replica.install(key, before, change);
     if (write.idempotencyKey !== undefined) this.receipts.note(key, made.stored.siblings, before.siblings);
-    const sequence = versions.reserveTimestamps(committed.sequence);
+    const sequence = versions.reserveTimestamps(installed);
     if (write.change.kind === 'operate') replica.ownDots.noteOperationAsOwner(dot);
     const filled = fill(stored, replica.causalClock);
     const { covered, visibleDots: dots, sums, timestamp } = made;

@@ -196,9 +196,10 @@ export const REQUEST_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the sibling limit is looked at after the write was stored',
     rule: 'honest-outcomes',
-    file: 'replication/replica/partition/partition-replica.js',
-    find: 'check?.(change.stored);',
-    replace: 'try { check?.(change.stored); } catch (error) { this.commit(key, before, pending); throw error; }',
+    file: 'replication/replica/replicas.js',
+    find: 'this.checkLimits(replica, key, before, stored);',
+    replace:
+      'try { this.checkLimits(replica, key, before, stored); } catch (e) { replica.install(key, before, change); throw e; }',
     checkers: ['crash', 'refusals', 'convergence'],
     seedsMax: 5,
   },

@@ -64,10 +64,10 @@ export class Lanes<Write extends Entrant> {
   add(entrant: Write): void {
     if (!mayShare(entrant.write)) return this.rules.start(this.laneOf(entrant));
     this.starting.request();
-    const lanes = memoized(this.open, this.routeOf(entrant), (): OpenLane<Write>[] => []);
+    const lanes = memoized(this.open, this.routeOf(entrant), noLanes<Write>);
     const lane = lanes.findLast((one) => this.fits(one, entrant));
     if (lane === undefined) return void lanes.push(this.laneOf(entrant));
-    entrant.place = lane.writes.push(entrant) - 1;
+    lane.writes.push(entrant);
     lane.timeoutMs = Math.min(lane.timeoutMs, entrant.timeoutMs);
     lane.valueBytes += valueBytesOf(entrant.write);
   }
@@ -75,7 +75,11 @@ export class Lanes<Write extends Entrant> {
   startAll(): void {
     const lanes = [...this.open.values()].flat();
     this.open.clear();
-    for (const lane of lanes) this.rules.start(lane);
+    for (const lane of lanes) {
+      // Every node then visits the state of a partition for all its writes in a row, while that is in the processor's cache.
+      lane.writes.sort(byPartition).forEach(takePlace);
+      this.rules.start(lane);
+    }
   }
 
   private laneOf(entrant: Write): OpenLane<Write> {
@@ -90,7 +94,13 @@ export class Lanes<Write extends Entrant> {
     const hasFallbacks = sloppy && view.state.members.length > owners.length;
     const isCatchingUp = servingState.actorOf(partition) === undefined && view.owns(self, partition);
     if (hasFallbacks || isCatchingUp || view.transitionOwnersOf(partition).length > 0) return partition;
-    return memoized(this.routes, owners, () => String(owners.map(({ number }) => number).sort((a, b) => a - b)));
+    return this.routes.get(owners) ?? this.addRoute(owners);
+  }
+
+  private addRoute(owners: readonly Member[]): string {
+    const route = String(owners.map(({ number }) => number).sort((a, b) => a - b));
+    this.routes.set(owners, route);
+    return route;
   }
 
   private fits({ writes, valueBytes }: OpenLane<Write>, entrant: Write): boolean {
@@ -118,6 +128,13 @@ export function mayShare(write: WriteToStore): boolean {
   const isPlain =
     write.change.kind !== 'touch' && write.attempt !== 'retry' && !write.returnValue && !concernsCrdt(write);
   return isPlain && valueBytesOf(write) <= SHARED_VALUE_BYTES_MAX;
+}
+
+const noLanes = <Write>(): OpenLane<Write>[] => [];
+const byPartition = (a: Entrant, b: Entrant): number => a.write.partition - b.write.partition;
+
+function takePlace(entrant: Entrant, place: number): void {
+  entrant.place = place;
 }
 
 const valueBytesOf = ({ change }: WriteToStore): number => (change.kind === 'put' ? change.value.length : 0);

@@ -2,7 +2,6 @@
 
 import type { ClusterState } from '../../../core/cluster/cluster-state.ts';
 import { type Operation, onlyRemoves } from '../../../core/crdt/operation.ts';
-import { memoized } from '../../../core/memoized.ts';
 import { isBelowMajority } from '../../../core/quorum/quorum-spec.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
 
@@ -56,12 +55,9 @@ const TABLE = {
 
 type WriteKind = keyof typeof TABLE;
 
-const POLICIES = { plain: new Map<WriteKind, WritePolicy>(), keyed: new Map<WriteKind, WritePolicy>() };
-
 /** Writes of one kind get the same object, if both have an `Idempotency-Key` or both have none. */
 export function policyOf(write: WriteToStore, isLww: boolean): WritePolicy {
-  const [kind, isKeyed] = [kindOf(write, isLww), write.idempotencyKey !== undefined];
-  return memoized(isKeyed ? POLICIES.keyed : POLICIES.plain, kind, () => policyIn(TABLE[kind], isKeyed));
+  return (write.idempotencyKey === undefined ? UNKEYED : KEYED)[kindOf(write, isLww)];
 }
 
 function policyIn(row: Row, isKeyed: boolean): WritePolicy {
@@ -77,6 +73,13 @@ function policyIn(row: Row, isKeyed: boolean): WritePolicy {
 }
 
 const holds = (when: When, isKeyed: boolean): boolean => when === 'always' || (when === 'keyed' && isKeyed);
+
+const policiesOf = (isKeyed: boolean) =>
+  Object.fromEntries(Object.entries(TABLE).map(([kind, row]) => [kind, policyIn(row, isKeyed)])) as Record<
+    WriteKind,
+    WritePolicy
+  >;
+const [UNKEYED, KEYED] = [policiesOf(false), policiesOf(true)];
 
 function kindOf(write: WriteToStore, isLww: boolean): WriteKind {
   const { change, context } = write;

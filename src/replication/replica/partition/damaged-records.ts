@@ -67,9 +67,14 @@ export class DamagedKeys {
     try {
       return read();
     } catch (error) {
-      if (error instanceof StoreError) this.note(key);
-      throw error;
+      throw this.noted(key, error);
     }
+  }
+
+  /** Notes the key as damaged if the error of its read says so. Returns the error. */
+  noted(key: ObjectKey, error: unknown): unknown {
+    if (error instanceof StoreError) this.note(key);
+    return error;
   }
 
   note(key: ObjectKey): void {

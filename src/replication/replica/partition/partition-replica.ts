@@ -149,7 +149,11 @@ export class PartitionReplica implements ReplicaKeys {
 
   /** Errors: storage-failed. */
   container(key: ObjectKey): Container {
-    return this.damaged.track(key, () => this.deps.containers.read(this.partition, key));
+    try {
+      return this.deps.containers.read(this.partition, key);
+    } catch (error) {
+      throw this.damaged.noted(key, error);
+    }
   }
 
   /** Errors: storage-failed. */
@@ -167,7 +171,7 @@ export class PartitionReplica implements ReplicaKeys {
     return container.siblings.length < 2 ? change : dropLwwLosers(change, this.factsOf(key));
   }
 
-  /** What {@link PartitionReplica.commit} would make of the change. */
+  /** The change after the last steps of every change: its losers have gone. Stores nothing. */
   settled(key: ObjectKey, change: PendingChange): PendingChange {
     return settle(this.undecided.owesWrite(key) ? { ...change, owesWrite: true } : change, this.factsOf(key));
   }
@@ -195,19 +199,22 @@ export class PartitionReplica implements ReplicaKeys {
     return addOwnWrite(change, { reason: 'upkeep', actor, covered, versions }, this.factsOf(key));
   }
 
-  /**
-   * The one way in which an owner changes a key: settles the change, and stores it in place of `before`. `check` gets the settled
-   * container, and may throw to reject it. Nothing has changed then.
-   */
-  commit(key: ObjectKey, before: Container, pending: PendingChange, check?: (after: Container) => void): Committed {
+  /** Settles the change, and installs it in place of `before`. */
+  commit(key: ObjectKey, before: Container, pending: PendingChange): Committed {
     const change = this.settled(key, pending);
-    check?.(change.stored);
+    return { stored: change.stored, sequence: this.install(key, before, change) };
+  }
+
+  /**
+   * The one way in which an owner changes a key, whatever the cause: a write, a merge, a repair, an expiry, a purge or
+   * a vote. The change must be {@link PartitionReplica.settled}. A caller can judge it in between, and still reject it.
+   */
+  install(key: ObjectKey, before: Container, change: PendingChange): Sequence {
     if (change.owesWrite) this.undecided.markOwing(key);
     else this.undecided.markWritten(key);
     const dots = allDots(change);
     const after = this.contexts.withPinned(before, this.deferredDots.prepare(change.stored, dots));
-    const sequence = this.replace(key, before, after, dots);
-    return { stored: change.stored, ownDeletes: ownDeletesOf(change), sequence };
+    return this.replace(key, before, after, dots);
   }
 
   /** Stores the change, and updates everything that is derived from the keys. */
@@ -251,9 +258,10 @@ export class PartitionReplica implements ReplicaKeys {
     if (kind === 'needs-actor') throw noActorYet();
     this.deps.receipts.note(key, remote.siblings, mine.siblings);
     if (kind === 'unchanged') return this.deps.store.unflushed(this.partition, key);
-    const { ownDeletes, sequence } = this.commit(key, mine, change, (after) => {
-      if (claim !== 'unlimited') this.deps.capacity.checkDisk(mine, this.withoutLosers(key, after), claim);
-    });
+    const settled = this.settled(key, change);
+    if (claim !== 'unlimited') this.deps.capacity.checkDisk(mine, this.withoutLosers(key, settled.stored), claim);
+    const sequence = this.install(key, mine, settled);
+    const ownDeletes = ownDeletesOf(settled);
     if (ownDeletes.length > 0) {
       this.unsentDeletes.add(key, ownDeletes);
       this.deps.onUnsentDelete?.(this.partition, key);

@@ -10,8 +10,6 @@ import type { DamagedKeys } from './damaged-records.ts';
 /** A change of one key that is stored. It may be acknowledged once `sequence` is durable. */
 export interface Committed {
   readonly stored: Container;
-  /** The writes with which this owner has deleted siblings. Unless the caller sends them, they wait for a sync. */
-  readonly ownDeletes: readonly Dot[];
   readonly sequence: Sequence;
 }
 

@@ -1,5 +1,5 @@
 import { type Container, hasSibling, versionBytes } from '../../../core/causality/container.ts';
-import { difference, type Siblings } from '../../../core/causality/sibling-list.ts';
+import { difference, LONG_LIST, type Siblings } from '../../../core/causality/sibling-list.ts';
 import { valueBytesIn } from '../../../core/cluster/bucket-properties.ts';
 import { visibleEntries } from '../../../core/crdt/crdt-kind.ts';
 import type { ObjectKey } from '../../../core/ids.ts';
@@ -77,10 +77,12 @@ export class CapacityGuard {
    * of a change that adds data. Errors: disk-full.
    */
   checkDisk(before: Container, after: Container, growth: SpaceClaim = 'growing'): void {
-    const addsVersion = difference(before.siblings, after.siblings).added.some(
-      ({ dot, version }) => (!isTombstone(version) || isRemoval(version)) && !hasSibling(before, dot),
-    );
-    const bytes = statsOf(after.siblings).bytes + SIBLING_BYTES * after.siblings.length;
+    const { siblings } = after;
+    let addsVersion = false;
+    for (const { dot, version } of difference(before.siblings, siblings).added)
+      addsVersion ||= (!isTombstone(version) || isRemoval(version)) && !hasSibling(before, dot);
+    const allBytes = siblings.length < LONG_LIST ? versionBytes(siblings) : statsOf(siblings).bytes;
+    const bytes = allBytes + SIBLING_BYTES * siblings.length;
     if ((!addsVersion && bytes <= SMALL_RECORD_BYTES) || this.store.hasSpaceFor(bytes)) return;
     const claim = reducingClaim(before.siblings, after.siblings);
     // A delete must succeed on a full disk, even that of a counter, which adds a record of the removed sums.

@@ -28,16 +28,16 @@ import {
 } from '../response/representations.ts';
 import { sendBytes } from '../response/response.ts';
 import { type BatchItem, isMapUpdate, readItems, withExactOperation } from './batch-items.ts';
+import { BatchRunner } from './batch-runner.ts';
+import { streamLines } from './batch-stream.ts';
 import {
-  BatchRunner,
   batchJson,
   batchMessagePack,
   type ItemOutcome,
   redacted,
   valueBytesOf,
   withoutValues,
-} from './batch-runner.ts';
-import { streamLines } from './batch-stream.ts';
+} from './item-outcome.ts';
 
 /** Encoding the response to more items is long work. */
 const SMALL_BATCH_ITEMS = 128;

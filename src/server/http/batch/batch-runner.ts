@@ -1,14 +1,12 @@
 import type { Condition } from '../../../core/condition.ts';
-import { stringifyExact } from '../../../core/text/exact-json.ts';
 import { TIMEOUT_MS_MAX } from '../../../core/timeout.ts';
-import { OutOfBounds, PreconditionFailed } from '../../../features/linearizable/requests/precondition-failed.ts';
+import { PreconditionFailed } from '../../../features/linearizable/requests/precondition-failed.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
-import { jsonValue } from '../../../platform/encoding/json-value.ts';
-import { binaryValue, packDocument } from '../../../platform/encoding/message-pack.ts';
-import type { GetResult, SiblingView, WriteRequest, WriteResult } from '../../../replication/coordinator/api.ts';
-import { siblingFields, type ValueFields, versionFields } from '../../../replication/coordinator/sibling-json.ts';
-import { costOfBytes, itemsDemand, patchDemand } from '../../serving/admission/demand.ts';
-import type { Permit, Work } from '../../serving/admission/work.ts';
+import { EndOfStep } from '../../../platform/scheduling/end-of-step.ts';
+import type { SiblingView, WriteRequest, WriteResult } from '../../../replication/coordinator/api.ts';
+import { costOfBytes, type Demand, FEW_KEYS_MAX, itemsDemand, patchDemand } from '../../serving/admission/demand.ts';
+import { type SharedPermit, sharedAmong } from '../../serving/admission/shared-permit.ts';
+import type { Permit } from '../../serving/admission/work.ts';
 import { permissionOf } from '../data/key-requests.ts';
 import type { HttpContext } from '../http-context.ts';
 import type { batchParameters } from '../request/query-parameters.ts';
@@ -20,17 +18,12 @@ import { asStoreError } from '../response/error-response.ts';
 import { etagOf } from '../response/representations.ts';
 import { PROBLEMS } from '../response/response.ts';
 import { type BatchItem, checkOversized, keepingTtl, lineError } from './batch-items.ts';
-
-export type ItemOutcome = (
-  | { readonly kind: 'read'; readonly result: GetResult }
-  | { readonly kind: 'written'; readonly result: WriteResult }
-  | { readonly kind: 'failed'; readonly error: StoreError }
-) & {
-  /** The ETag and fencing token of a value in a linearizable bucket. */
-  readonly fencing?: { readonly etag: string; readonly fence: number } | undefined;
-};
+import { type ItemOutcome, valueBytesOf } from './item-outcome.ts';
 
 export type ItemDone = (outcome: ItemOutcome) => void;
+
+/** So many small writes cost as much as a flow may start in one turn. They also begin together, and so share a lane. */
+const ITEMS_PER_PERMIT = 64;
 
 /** Runs a request's items: those of one key in order, others concurrently. Writes of one tick are sent together. */
 export class BatchRunner {
@@ -41,7 +34,11 @@ export class BatchRunner {
   /** The most keys that the request was admitted for, which decides the flow of its items. */
   admittedKeys = Number.POSITIVE_INFINITY;
   private readonly latest = new Map<string, RunningItem>();
-  private pendingWrites: { readonly item: RunningItem; readonly request: WriteRequest }[] = [];
+  /** Small writes that have yet to ask for their permit. */
+  private unqueued: RunningItem[] = [];
+  private readonly queueing = new EndOfStep(() => this.queueTogether());
+  private unsent = { items: [] as RunningItem[], requests: [] as WriteRequest[] };
+  private readonly sending = new EndOfStep(() => this.writeAll());
 
   constructor(
     readonly http: HttpContext,
@@ -61,32 +58,66 @@ export class BatchRunner {
     const running = new RunningItem(this, item, defaultMs, done);
     const before = this.latest.get(item.key);
     this.latest.set(item.key, running);
-    if (before === undefined) running.queue();
+    if (before === undefined) this.queue(running);
     else before.next = running;
   }
 
+  private queue(running: RunningItem): void {
+    const { http, bucket, admittedKeys, parameters } = this;
+    const { change } = running.item;
+    if (change?.kind === 'patch')
+      return this.schedule([running], patchDemand(bucket, admittedKeys, change.text.length, http.api.keys));
+    const sentBytes = change?.kind === 'put' ? change.value.length : 0;
+    const isSmallWrite = change !== undefined && !parameters.returnValue && costOfBytes(sentBytes) === 0;
+    if (!isSmallWrite || admittedKeys <= FEW_KEYS_MAX)
+      return this.schedule([running], itemsDemand(bucket, 1, admittedKeys, sentBytes));
+    if (this.unqueued.push(running) === ITEMS_PER_PERMIT) this.queueTogether();
+    else this.queueing.request();
+  }
+
+  private queueTogether(): void {
+    const { unqueued: items } = this;
+    if (items.length === 0) return;
+    this.unqueued = [];
+    this.schedule(items, itemsDemand(this.bucket, items.length, this.admittedKeys));
+  }
+
+  private schedule(items: readonly RunningItem[], demand: Demand): void {
+    const { admission, options } = this.http;
+    const queuedMs = options.clock.monotonicMs();
+    const start = (permit: Permit): void => {
+      const shared = sharedAmong(items.length, permit);
+      const fromMs = queuedMs + this.ctx.clientWaitedMs(queuedMs);
+      for (const item of items) item.start(shared, queuedMs, fromMs);
+    };
+    admission.schedule(demand, { start }, this.placeMs ?? queuedMs);
+  }
+
   write(item: RunningItem, request: WriteRequest): void {
-    if (this.pendingWrites.push({ item, request }) === 1) queueMicrotask(() => this.writeAll());
+    this.unsent.items.push(item);
+    this.unsent.requests.push(request);
+    this.sending.request();
   }
 
   private writeAll(): void {
-    const { pendingWrites } = this;
-    this.pendingWrites = [];
-    const results = this.http.api.keys.writeAll(pendingWrites.map(({ request }) => request));
-    for (const [index, result] of results.entries()) pendingWrites[index]?.item.awaitWrite(result);
+    const { items, requests } = this.unsent;
+    this.unsent = { items: [], requests: [] };
+    this.http.api.keys.writeAll(requests).forEach((result, index) => {
+      items[index]?.awaitWrite(result);
+    });
   }
 
   ended(item: RunningItem): void {
     const { key } = item.item;
     if (this.latest.get(key) === item) this.latest.delete(key);
-    item.next?.queue();
+    if (item.next !== undefined) this.queue(item.next);
   }
 }
 
 /** No item begins once its client has gone (rule no-late-writes). Nobody reads this outcome, and it does not count. */
 const ABANDONED: ItemOutcome = { kind: 'failed', error: new StoreError('overloaded', 'the client has disconnected') };
 
-class RunningItem implements Work {
+class RunningItem {
   /** The next item of the same key. */
   next: RunningItem | undefined;
   /**
@@ -96,7 +127,7 @@ class RunningItem implements Work {
   private readonly timeoutMs: number;
   private deadlineMs: number;
   private queuedMs = 0;
-  private permit: Permit | undefined;
+  private permit: SharedPermit | undefined;
 
   constructor(
     private readonly runner: BatchRunner,
@@ -111,22 +142,11 @@ class RunningItem implements Work {
     this.deadlineMs = http.options.clock.monotonicMs() + (timeoutMs ?? TIMEOUT_MS_MAX) - spentMs;
   }
 
-  queue(): void {
-    const { http, bucket, placeMs, admittedKeys } = this.runner;
-    const { change } = this.item;
-    this.queuedMs = http.options.clock.monotonicMs();
-    const sentBytes = change?.kind === 'put' ? change.value.length : 0;
-    const demand =
-      change?.kind === 'patch'
-        ? patchDemand(bucket, admittedKeys, change.text.length, http.api.keys)
-        : itemsDemand(bucket, 1, admittedKeys, sentBytes);
-    http.admission.schedule(demand, this, placeMs ?? this.queuedMs);
-  }
-
-  start(permit: Permit): void {
+  /** `fromMs`: until when the client was known to be waiting, since the item was queued. */
+  start(permit: SharedPermit, queuedMs: number, fromMs: number): void {
     this.permit = permit;
-    const { http, ctx, bucket } = this.runner;
-    const fromMs = this.queuedMs + ctx.clientWaitedMs(this.queuedMs);
+    this.queuedMs = queuedMs;
+    const { http, bucket } = this.runner;
     this.deadlineMs = Math.min(this.deadlineMs, fromMs + this.timeoutMs);
     if (this.item.oversized === undefined) return this.send();
     checkOversized(http, bucket, this.item).then(
@@ -158,7 +178,13 @@ class RunningItem implements Work {
     } else {
       const { causalContext: context, idempotencyKey } = headers;
       const returnValue = parameters.returnValue && change.kind !== 'delete';
-      const options = {
+      this.runner.write(this, {
+        bucket,
+        key,
+        timeoutMs,
+        change,
+        condition,
+        context,
         r: this.item.r,
         w,
         pw,
@@ -169,8 +195,7 @@ class RunningItem implements Work {
         returnValue,
         explain,
         traceparent,
-      };
-      this.runner.write(this, { bucket, key, timeoutMs, change, condition, context, ...options });
+      });
     }
   }
 
@@ -205,7 +230,7 @@ class RunningItem implements Work {
 
 function linearizableValue(outcome: ItemOutcome): SiblingView | undefined {
   if (outcome.kind === 'failed') return outcome.error instanceof PreconditionFailed ? outcome.error.current : undefined;
-  const [first] = outcome.result.siblings ?? [];
+  const first = outcome.result.siblings?.[0];
   return outcome.kind === 'written' ? (outcome.result.written ?? first) : first;
 }
 
@@ -214,78 +239,4 @@ function lateError(isRead: boolean): StoreError {
   return isRead
     ? new StoreError('deadline-exceeded', detail)
     : new StoreError('quorum-impossible', detail, { outcome: 'not_applied' });
-}
-
-const NOT_FOUND = { code: 'not-found', detail: 'the key does not exist' };
-
-export function batchJson(outcomes: readonly ItemOutcome[]): Buffer {
-  return Buffer.from(stringifyExact({ items: outcomes.map((outcome) => itemResponse(outcome, jsonValue)) }));
-}
-
-/** Fencing tokens exceed 32 bits, so msgpackr writes them as floats unless they are BigInts. */
-export function batchMessagePack(outcomes: readonly ItemOutcome[]): Buffer {
-  const items = outcomes.map((outcome) => itemResponse(outcome, binaryValue));
-  return packDocument({
-    items: items.map((item) => ('fence' in item ? { ...item, fence: BigInt(Number(item.fence)) } : item)),
-  });
-}
-
-export function lineOf(outcome: ItemOutcome): string {
-  return `${stringifyExact(itemResponse(outcome, jsonValue))}\n`;
-}
-
-export function valueBytesOf(outcome: ItemOutcome): number {
-  let bytes = 0;
-  if (outcome.kind !== 'failed') for (const { value } of outcome.result.siblings ?? []) bytes += value.length;
-  return bytes;
-}
-
-/** Drops values that cannot be sent. A read then fails; a write was applied, so it still succeeds. */
-export function withoutValues(outcome: ItemOutcome, error: StoreError): ItemOutcome {
-  return outcome.kind === 'written' ? withoutSiblings(outcome) : { kind: 'failed', error };
-}
-
-export function withoutSiblings(outcome: Extract<ItemOutcome, { kind: 'written' }>): ItemOutcome {
-  return { ...outcome, result: { ...outcome.result, siblings: [] } };
-}
-
-/** Whether the outcome shows something that was read. */
-export function hasData(outcome: ItemOutcome): boolean {
-  if (outcome.kind === 'failed') return outcome.error instanceof OutOfBounds;
-  return outcome.kind === 'read' || (outcome.result.siblings?.length ?? 0) > 0;
-}
-
-/** Removes what was read for a client that has lost its permission since. */
-export function redacted(outcome: ItemOutcome, rejection: StoreError): ItemOutcome {
-  return hasData(outcome) ? withoutValues(outcome, rejection) : outcome;
-}
-
-/** An item's response, with the status of an equivalent single request. */
-function itemResponse(outcome: ItemOutcome, valueFields: ValueFields): object {
-  if (outcome.kind === 'failed') {
-    const { code, message: detail, details } = outcome.error;
-    const { outcome: writeOutcome, operation, failed, pending, explain } = details;
-    const nodes = { ...(failed && { failed }), ...(pending && { pending }) };
-    const counter = outcome.error instanceof OutOfBounds && outcome.error.current;
-    const error = {
-      code,
-      detail,
-      ...(writeOutcome && { outcome: writeOutcome }),
-      ...(operation !== undefined && { operation }),
-      ...nodes,
-      ...(counter && { present: versionFields(counter, jsonValue) }),
-      ...(explain && { explain }),
-    };
-    return { status: PROBLEMS[code].status, ...outcome.fencing, error };
-  }
-  const { siblings = [], explanation: explain } = outcome.result;
-  const [first] = siblings;
-  const context = outcome.result.context === '' ? outcome.fencing : { context: outcome.result.context };
-  if (first === undefined && outcome.kind === 'read')
-    return { status: 404, ...context, error: explain === undefined ? NOT_FOUND : { ...NOT_FOUND, explain } };
-  if (explain !== undefined) return { status: 200, ...context, explain };
-  if (outcome.kind === 'written' && outcome.result.isValueLost) return { status: 204, ...context, valueLost: true };
-  if (first === undefined) return { status: 204, ...context };
-  if (siblings.length === 1) return { status: 200, ...context, ...versionFields(first, valueFields) };
-  return { status: 300, ...context, siblings: siblings.map((sibling) => siblingFields(sibling, valueFields)) };
 }

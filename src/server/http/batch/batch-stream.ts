@@ -18,8 +18,9 @@ import {
   readItem,
   withExactOperation,
 } from './batch-items.ts';
-import { type BatchRunner, type ItemOutcome, lineOf, redacted, valueBytesOf, withoutValues } from './batch-runner.ts';
+import type { BatchRunner } from './batch-runner.ts';
 import { HeldResults } from './held-results.ts';
+import { type ItemOutcome, lineOf, redacted, valueBytesOf, withoutValues } from './item-outcome.ts';
 import { ResponseHold } from './response-hold.ts';
 import { StreamBody } from './stream-body.ts';
 

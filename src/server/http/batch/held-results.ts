@@ -1,7 +1,7 @@
 import type { StoreError } from '../../../platform/contracts/errors.ts';
 import type { HttpContext } from '../http-context.ts';
 import { HELD_RESULTS_SHARE, STREAM_HELD_BYTES_MAX } from '../http-limits.ts';
-import { hasData, type ItemOutcome, lineOf, withoutSiblings } from './batch-runner.ts';
+import { hasData, type ItemOutcome, lineOf, withoutSiblings } from './item-outcome.ts';
 
 /** Lines are joined into pieces of this size, since many short strings take far more memory than their text. */
 const PIECE_BYTES = 64 * 1024;

@@ -118,7 +118,7 @@ it('a write is not begun if its client has left during a long wait for admission
   client.socket.end();
   await vi.waitFor(() => expect(end).toHaveBeenCalled());
   clock.advance(TIMEOUT_MS + 1);
-  schedule.mock.calls[0]?.[1].start({ release() {}, end() {} });
+  schedule.mock.calls[0]?.[1].start({ release() {}, keepShare() {}, end() {} });
   await vi.waitFor(() => expect(client.isClosed).toBe(true));
   expect(writes()).toEqual([]);
 });

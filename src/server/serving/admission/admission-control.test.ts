@@ -15,6 +15,7 @@ import {
 import { GIVE_UP_MS } from './flow.ts';
 import { POLL_MS } from './loop-monitor.ts';
 import { LEASE_MS } from './seats.ts';
+import { sharedAmong } from './shared-permit.ts';
 import type { NewRequest, Permit } from './work.ts';
 
 /** A node on virtual time. One in `lateEvery` polls is `lateMs` late, which by default leaves it the fewest seats. */
@@ -171,6 +172,17 @@ describe('turns', () => {
 });
 
 describe('seats', () => {
+  test('that items share are freed item by item, so a slow one keeps only its own', async () => {
+    const { control } = startNode();
+    const demand = itemsDemand('b', 64, 1000);
+    const permit = control.tryAdmit(demand);
+    const shared = permit && sharedAmong(64, permit);
+    expect([shared !== undefined, control.tryAdmit(demand)]).toEqual([true, undefined]);
+    for (let item = 1; item < 64; item++) shared?.release();
+    await undefined;
+    expect(control.tryAdmit(demand)).toBeDefined();
+  });
+
   test.each([
     ['a flow that is alone gets the whole node', ['a'], {}, true],
     ['flows that wait for a slow disk are not limited', ['a', 'b'], { idleShare: 0.9 }, true],

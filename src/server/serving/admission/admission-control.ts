@@ -164,16 +164,16 @@ export class AdmissionControl {
   }
 
   /** @internal For {@link HeldSeats}. */
-  released(held: HeldSeats, measuredCost: number): void {
+  released(held: HeldSeats, share: number, measuredCost: number): void {
     const { sharing, workedMs } = this.loop;
     if (held.paced !== undefined) {
       const { flow, running, cost } = held.paced;
-      flow.pace.finish(running, cost);
+      flow.pace.finish(running, share * cost);
       this.bulk.turns.addReady(flow);
     }
     const keptMs = RULES[held.demand.kind].hasAftermath ? sharing * AFTERMATH * (workedMs - held.lease.fromMs) : 0;
-    if (keptMs < 1) this.free(held, measuredCost);
-    else this.deps.clock.after(Math.min(BUSY_LEASE_MS, keptMs), () => this.free(held, measuredCost));
+    if (keptMs < 1) this.free(held, share, measuredCost);
+    else this.deps.clock.after(Math.min(BUSY_LEASE_MS, keptMs), () => this.free(held, share, measuredCost));
   }
 
   /** @internal For {@link HeldSeats}. */
@@ -181,8 +181,8 @@ export class AdmissionControl {
     this.knownFlow(demand)?.noteDuration(this.loop.workedMs - lease.fromMs);
   }
 
-  private free({ demand, lease, count }: HeldSeats, measuredCost: number): void {
-    this.levelOf(demand).seats.release(lease, count);
+  private free({ demand, lease, count }: HeldSeats, share: number, measuredCost: number): void {
+    this.levelOf(demand).seats.release(lease, share * count);
     (measuredCost > 0 ? this.flowOf(demand) : this.knownFlow(demand))?.noteCost(measuredCost);
     if (!this.isHeld) this.dispatch();
   }
@@ -309,8 +309,11 @@ export class AdmissionControl {
   }
 }
 
+/** A power of two. */
+const SHARE_STEPS = 64;
+
 class HeldSeats implements Permit {
-  private isReleased = false;
+  private heldShare = 1;
 
   constructor(
     private readonly control: AdmissionControl,
@@ -321,9 +324,16 @@ class HeldSeats implements Permit {
   ) {}
 
   release(measuredCost = 0): void {
-    if (this.isReleased) return;
-    this.isReleased = true;
-    this.control.released(this, measuredCost);
+    this.keepShare(0, measuredCost);
+  }
+
+  keepShare(share: number, measuredCost = 0): void {
+    // Sums of seats must stay exact, or an idle node would never count as idle.
+    const kept = Math.ceil(share * SHARE_STEPS) / SHARE_STEPS;
+    const freed = this.heldShare - kept;
+    if (freed <= 0) return;
+    this.heldShare = kept;
+    this.control.released(this, freed, measuredCost);
   }
 
   end(): void {

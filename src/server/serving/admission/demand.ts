@@ -39,7 +39,7 @@ export function keyDemand(bucket: string, sentBytes = 0): Demand {
   return cost > SMALL_COST_MAX ? { bucket, kind: 'large-values', cost, isPaced: true } : { bucket, kind: 'keys', cost };
 }
 
-/** Parsing a batch. Its items are admitted one by one afterwards. */
+/** Parsing a batch. Its items are admitted afterwards. */
 export function batchDemand(bucket: string, bytes: number): Demand {
   return { bucket, kind: 'batches', cost: 1 + Math.floor(bytes / PARSED_BYTES_PER_SEAT) };
 }

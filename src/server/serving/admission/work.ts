@@ -5,6 +5,8 @@ import type { Demand } from './demand.ts';
 export interface Permit {
   /** May be called again. `measuredCost`: that of the values read or the script run, which predicts the flow's next costs. */
   release(measuredCost?: number): void;
+  /** Releases all but this share of the seats that it had at first, once a part of the work has ended. */
+  keepShare(share: number): void;
   /** Releases the seats of a request that was served. Its duration predicts those of its flow. */
   end(): void;
 }

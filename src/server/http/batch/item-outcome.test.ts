@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { batchMessagePack, type ItemOutcome } from './batch-runner.ts';
+import { batchMessagePack, type ItemOutcome } from './item-outcome.ts';
 
 const fence = 2 ** 41 + 1;
 const outcome = {

@@ -1,0 +1,97 @@
+/** The outcome of a batch's item, and its form in a response. */
+
+import { stringifyExact } from '../../../core/text/exact-json.ts';
+import { OutOfBounds } from '../../../features/linearizable/requests/precondition-failed.ts';
+import type { StoreError } from '../../../platform/contracts/errors.ts';
+import { jsonValue } from '../../../platform/encoding/json-value.ts';
+import { binaryValue, packDocument } from '../../../platform/encoding/message-pack.ts';
+import type { GetResult, WriteResult } from '../../../replication/coordinator/api.ts';
+import { siblingFields, type ValueFields, versionFields } from '../../../replication/coordinator/sibling-json.ts';
+import { PROBLEMS } from '../response/response.ts';
+
+export type ItemOutcome = (
+  | { readonly kind: 'read'; readonly result: GetResult }
+  | { readonly kind: 'written'; readonly result: WriteResult }
+  | { readonly kind: 'failed'; readonly error: StoreError }
+) & {
+  /** The ETag and fencing token of a value in a linearizable bucket. */
+  readonly fencing?: { readonly etag: string; readonly fence: number } | undefined;
+};
+
+const NO_SIBLINGS: readonly never[] = [];
+const NOT_FOUND = { code: 'not-found', detail: 'the key does not exist' };
+
+export function batchJson(outcomes: readonly ItemOutcome[]): Buffer {
+  return Buffer.from(stringifyExact({ items: outcomes.map((outcome) => itemResponse(outcome, jsonValue)) }));
+}
+
+/** Fencing tokens exceed 32 bits, so msgpackr writes them as floats unless they are BigInts. */
+export function batchMessagePack(outcomes: readonly ItemOutcome[]): Buffer {
+  const items = outcomes.map((outcome) => itemResponse(outcome, binaryValue));
+  return packDocument({
+    items: items.map((item) => ('fence' in item ? { ...item, fence: BigInt(Number(item.fence)) } : item)),
+  });
+}
+
+export function lineOf(outcome: ItemOutcome): string {
+  return `${stringifyExact(itemResponse(outcome, jsonValue))}\n`;
+}
+
+export function valueBytesOf(outcome: ItemOutcome): number {
+  let bytes = 0;
+  if (outcome.kind !== 'failed') for (const { value } of outcome.result.siblings ?? NO_SIBLINGS) bytes += value.length;
+  return bytes;
+}
+
+/** Drops values that cannot be sent. A read then fails; a write was applied, so it still succeeds. */
+export function withoutValues(outcome: ItemOutcome, error: StoreError): ItemOutcome {
+  return outcome.kind === 'written' ? withoutSiblings(outcome) : { kind: 'failed', error };
+}
+
+export function withoutSiblings(outcome: Extract<ItemOutcome, { kind: 'written' }>): ItemOutcome {
+  return { ...outcome, result: { ...outcome.result, siblings: [] } };
+}
+
+/** Whether the outcome shows something that was read. */
+export function hasData(outcome: ItemOutcome): boolean {
+  if (outcome.kind === 'failed') return outcome.error instanceof OutOfBounds;
+  return outcome.kind === 'read' || (outcome.result.siblings?.length ?? 0) > 0;
+}
+
+/** Removes what was read for a client that has lost its permission since. */
+export function redacted(outcome: ItemOutcome, rejection: StoreError): ItemOutcome {
+  return hasData(outcome) ? withoutValues(outcome, rejection) : outcome;
+}
+
+/** An item's response, with the status of an equivalent single request. */
+function itemResponse(outcome: ItemOutcome, valueFields: ValueFields): object {
+  if (outcome.kind === 'failed') {
+    const { code, message: detail, details } = outcome.error;
+    const { outcome: writeOutcome, operation, failed, pending, explain } = details;
+    const nodes = { ...(failed && { failed }), ...(pending && { pending }) };
+    const counter = outcome.error instanceof OutOfBounds && outcome.error.current;
+    const error = {
+      code,
+      detail,
+      ...(writeOutcome && { outcome: writeOutcome }),
+      ...(operation !== undefined && { operation }),
+      ...nodes,
+      ...(counter && { present: versionFields(counter, jsonValue) }),
+      ...(explain && { explain }),
+    };
+    return { status: PROBLEMS[code].status, ...outcome.fencing, error };
+  }
+  const { siblings = NO_SIBLINGS, explanation: explain } = outcome.result;
+  // Most items end here, before any spread.
+  if (outcome.kind === 'written' && siblings.length === 0 && explain === undefined && outcome.result.context !== '')
+    return { status: 204, context: outcome.result.context };
+  const [first] = siblings;
+  const context = outcome.result.context === '' ? outcome.fencing : { context: outcome.result.context };
+  if (first === undefined && outcome.kind === 'read')
+    return { status: 404, ...context, error: explain === undefined ? NOT_FOUND : { ...NOT_FOUND, explain } };
+  if (explain !== undefined) return { status: 200, ...context, explain };
+  if (outcome.kind === 'written' && outcome.result.isValueLost) return { status: 204, ...context, valueLost: true };
+  if (first === undefined) return { status: 204, ...context };
+  if (siblings.length === 1) return { status: 200, ...context, ...versionFields(first, valueFields) };
+  return { status: 300, ...context, siblings: siblings.map((sibling) => siblingFields(sibling, valueFields)) };
+}
