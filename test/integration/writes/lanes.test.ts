@@ -94,6 +94,22 @@ describe.each([
   });
 });
 
+it('single writes that are forwarded do not wait for each other (prefetch-keeps-order)', async () => {
+  cluster = new InProcessCluster({ nodes: 4, partitions: 4 });
+  await cluster.start();
+  await cluster.pass(5000);
+  const forwarded = KEYS.filter(
+    (key) =>
+      !api('n1')
+        .ringOf('b', key)
+        .owners.some((id) => id === 'n1'),
+  );
+  const counts = countWrites(METHOD.store, METHOD.storeAll);
+  await outcomesOf(forwarded.map((key) => api('n1').keys.write(put(key, 'v'))));
+  await outcomesOf(api('n1').keys.writeAll(forwarded.map((key) => put(key, 'v'))));
+  expect([forwarded.length > 1, counts]).toEqual([true, [...forwarded.map(() => 1), forwarded.length]]);
+});
+
 describe('the writes of one step', () => {
   beforeEach(async () => {
     cluster = new InProcessCluster();
@@ -110,6 +126,18 @@ describe('the writes of one step', () => {
       return Math.round((cluster.clock.monotonicMs() - startMs) / 100);
     });
     expect(await cluster.settle(Promise.all(ends))).toEqual([1, 10, 1]);
+  });
+
+  it('do not fail with one that meets a bug', async () => {
+    const { replicas } = cluster.node('n1');
+    const storeWrite = replicas.storeWrite.bind(replicas);
+    replicas.storeWrite = (one, actor) => {
+      if (one.key.endsWith('k1')) throw new RangeError('a bug');
+      return storeWrite(one, actor);
+    };
+    const results = api('n1').keys.writeAll(['k0', 'k1', 'k2'].map((key) => put(key, 'v')));
+    const outcomes = await cluster.settle(Promise.allSettled(results));
+    expect(outcomes.map(({ status }) => status)).toEqual(['fulfilled', 'rejected', 'fulfilled']);
   });
 
   it('keep their own quorums', async () => {

@@ -441,7 +441,7 @@ describe('a lane', () => {
     const notes = runLane({ start: () => [send(self, 2), send(self, 8), send(a), send(b)] });
     calls[0]?.done(reply(9));
     calls[1]?.done({ kind: 'failed', reason: 'disconnected' });
-    expect(notes.slice(1)).toEqual(['2 2', '2 8', '13 2', '13 8', '13 9', '2 9', '13 failure', '2 failure']);
+    expect(notes.slice(1)).toEqual(['13 2', '13 8', '2 2', '2 8', '13 9', '2 9', '13 failure', '2 failure']);
   });
 
   it('leaves that member its timer and its deadline', () => {

@@ -123,9 +123,11 @@ class Driver<Message, Reply, Result, Explained extends Explanation>
       return;
     }
     this.queued = later;
+    let departures: readonly (() => void)[] = NONE;
     try {
       for (let next = 0, event: typeof first | undefined = first; event !== undefined; event = this.queued[next++]) {
-        if (event.kind === 'reply' && this.callers.length > 1) this.divide(event, this.queued.slice(next));
+        if (event.kind === 'reply' && this.callers.length > 1)
+          departures = [...departures, ...this.divide(event, this.queued.slice(next))];
         // A call gets all the time that its request has left. If the call has timed out, so has the request.
         if (event.kind === 'failure' && event.cause === 'timeout' && this.state === 'running') this.step(DEADLINE);
         if (this.state !== 'aborted') this.step(event);
@@ -136,18 +138,26 @@ class Driver<Message, Reply, Result, Explained extends Explanation>
       this.queued = undefined;
     }
     if (this.state === 'running') this.setTimer();
+    for (const depart of departures) depart();
   }
 
-  /** `later`: the events that wait behind the reply. */
-  private divide(event: Replied<Message, Reply>, later: readonly RequestEvent<Message, Reply>[]): void {
+  /**
+   * `later`: the events that wait behind the reply. Returns the next step of each request that leaves. It must wait until
+   * this driver has handled its own events, or its error would pass for one of this machine.
+   */
+  private divide(
+    event: Replied<Message, Reply>,
+    later: readonly RequestEvent<Message, Reply>[],
+  ): readonly (() => void)[] {
     const { callers } = this;
     const machine = this.machine as LaneMachine<Message, Reply, Result, (typeof callers)[number]>;
     const leaving = callers.filter((caller) => !machine.isUsual(event.reply, caller));
-    if (leaving.length === 0) return;
+    if (leaving.length === 0) return NONE;
     const usual = callers.filter((caller) => machine.isUsual(event.reply, caller));
     this.callers = usual.length > 0 ? usual : leaving.splice(-1);
     this.machine = machine.copyFor(this.callers);
-    for (const caller of leaving) this.copyFor(machine.copyFor([caller]), caller).dispatch(event, later);
+    const copies = leaving.map((caller) => this.copyFor(machine.copyFor([caller]), caller));
+    return copies.map((copy) => () => copy.dispatch(event, later));
   }
 
   private copyFor(machine: Machine<Message, Reply, Result>, caller: Caller<Message, Reply, Result, Explained>) {

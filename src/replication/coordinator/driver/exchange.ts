@@ -89,8 +89,12 @@ export class OpenExchange<Message, Reply> implements Exchange<Message, Reply>, L
     this.listener = NO_LISTENER;
   }
 
+  private get isAbandoned(): boolean {
+    return this.listener === NO_LISTENER && (this.followers?.every((one) => one.isAbandoned) ?? true);
+  }
+
   onOutcome(channel: Channel<Message, Reply>, outcome: CallOutcome): void {
-    if (this.listener === NO_LISTENER && this.followers === undefined) return;
+    if (this.isAbandoned) return;
     if (outcome.kind !== 'reply') return this.failWith(failureOfCall(outcome));
     let reply: Reply;
     try {

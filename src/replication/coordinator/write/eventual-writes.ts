@@ -122,6 +122,8 @@ export function clientLanes(deps: Omit<EventualDeps, 'lanes'>): Lanes<ClientWrit
   return new Lanes(deps, {
     areAlike: ({ task: one }, { task: other }) =>
       one.policy === other.policy && one.r === other.r && one.batchSize === other.batchSize,
+    // Forwarded writes get one reply, so one key that the owner must fetch first would delay other clients.
+    goesAlone: ({ task: { batchSize, view, write } }) => batchSize === 0 && !view.owns(deps.self, write.partition),
     start({ writes, startedMs, timeoutMs }) {
       const [machine, { batchSize }] = [new WriteMachine(deps, writes), firstOf(writes).task];
       driveLane(deps, { machine, channels: deps.writeChannels, startedMs, timeoutMs, batchSize }, writes);

@@ -23,7 +23,6 @@ import type { WriteToStore } from '../../replica/writes/client-write.ts';
 import { askNodes } from '../driver/ask-nodes.ts';
 import { drive } from '../driver/driver.ts';
 import { type ReadDeps, readMerged } from '../read/eventual-reads.ts';
-import { firstOf } from './by-place.ts';
 import { withFields } from './read-before-write.ts';
 import { LocalStep, type StoreDeps, type StoreReply } from './store-here.ts';
 import { SummaryMachine } from './summary-machine.ts';
@@ -62,12 +61,13 @@ export function storeLane<Write extends PlacedWrite>(
   timeoutMs: number,
   listener: StoreListener<Write>,
 ): void {
-  const step = new LocalStep(deps, terms, firstOf(writes).write);
+  let step: LocalStep | undefined;
   const isAlone = writes.length === 1;
   for (const one of writes) {
     let reply: StoreReply | RefreshReason | typeof SEND_ALONE;
     try {
       checkInTime(deps, timeoutMs);
+      step ??= new LocalStep(deps, terms, one.write);
       if (!isAlone && step.hasFullOwner) reply = SEND_ALONE;
       else reply = reasonToRefreshFirst(deps, terms, one.write) ?? tryStoring(deps, terms, step, one);
     } catch (error) {

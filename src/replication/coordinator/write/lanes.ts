@@ -40,6 +40,8 @@ const SHARED_VALUE_BYTES_MAX = 16 * 1024;
 export interface LaneRules<Write> {
   /** Whether both begin with the same steps, provided that they have the same owners, quorums and kind of change. */
   areAlike(one: Write, other: Write): boolean;
+  /** Whether the write must have a lane of its own, although it {@link mayShare} one. */
+  goesAlone?(write: Write): boolean;
   start(lane: Lane<Write>): void;
 }
 
@@ -62,7 +64,7 @@ export class Lanes<Write extends Entrant> {
 
   /** The write begins in a later microtask, or at once unless it {@link mayShare} a lane. */
   add(entrant: Write): void {
-    if (!mayShare(entrant.write)) return this.rules.start(this.laneOf(entrant));
+    if (!mayShare(entrant.write) || this.rules.goesAlone?.(entrant)) return this.rules.start(this.laneOf(entrant));
     this.starting.request();
     const lanes = memoized(this.open, this.routeOf(entrant), noLanes<Write>);
     const lane = lanes.findLast((one) => this.fits(one, entrant));
@@ -87,7 +89,7 @@ export class Lanes<Write extends Entrant> {
     return { writes: [entrant], startedMs: this.deps.clock.monotonicMs(), timeoutMs, valueBytes: valueBytesOf(write) };
   }
 
-  /** Equal for writes that have the same plan, apart from the order of their owners. */
+  /** Equal for writes that have the same plan, apart from the order of the owners that do not coordinate them. */
   private routeOf({ view, write: { partition, sloppy } }: Write): string | Partition {
     const { self, servingState } = this.deps;
     const owners = view.servingOwnersOf(partition);
@@ -98,7 +100,8 @@ export class Lanes<Write extends Entrant> {
   }
 
   private addRoute(owners: readonly Member[]): string {
-    const route = String(owners.map(({ number }) => number).sort((a, b) => a - b));
+    const first = owners.find(({ id }) => id === this.deps.self) ?? owners[0];
+    const route = `${first?.number} of ${owners.map(({ number }) => number).sort((a, b) => a - b)}`;
     this.routes.set(owners, route);
     return route;
   }

@@ -111,7 +111,7 @@ export class ReplicationMachine implements LaneMachine<WriteMessage, WriteReplie
     const sends: WriteEffects[number][] = [];
     for (const contact of this.contacts) {
       if (contact === local) continue;
-      sends.push(isOwner(contact) ? { kind: 'send', to: contact.node.id, message } : this.sendAllTo(contact));
+      sends.push(isOwner(contact) ? { kind: 'send', to: contact.node.id, message } : this.sendCopiesTo(contact));
     }
     this.inFlight = sends.length;
     const { durability } = this.terms.view.state.settings;
@@ -166,7 +166,7 @@ export class ReplicationMachine implements LaneMachine<WriteMessage, WriteReplie
     if (fallback === undefined) return NO_EFFECTS;
     this.contacts = [...this.contacts, fallback];
     this.inFlight++;
-    return [this.sendAllTo(fallback)];
+    return [this.sendCopiesTo(fallback)];
   }
 
   private fail(when: string): WriteEffects {
@@ -200,7 +200,7 @@ export class ReplicationMachine implements LaneMachine<WriteMessage, WriteReplie
     return this.sendTo(contact, [{ place: write.place, request }], true);
   }
 
-  private sendAllTo(contact: Contact): WriteEffects[number] {
+  private sendCopiesTo(contact: Contact): WriteEffects[number] {
     const copies = this.writes.map((one) => ({ place: one.place, request: this.request(one, one.written.delta) }));
     return this.sendTo(contact, copies, false);
   }

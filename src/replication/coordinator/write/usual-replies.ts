@@ -26,9 +26,11 @@ function isSmall({ write: { change }, written }: StoredWrite): boolean {
   return versionBytes(written.filled.siblings) <= (change.kind === 'put' ? change.value.length : 0) + EXTRA_BYTES_MAX;
 }
 
-export type WriteOutcome = Replied<WriteMessage, Exclude<WriteReply, { kind: 'failed' }>> | Failed<WriteMessage>;
+export type WriteOutcome =
+  | Replied<WriteMessage, Exclude<WriteReply, { kind: 'failed' | 'thrown' }>>
+  | Failed<WriteMessage>;
 
-/** The outcome of a message for one of its writes. */
+/** The outcome of a message for one of its writes. Errors: the bug that the write has met. */
 export function outcomeFor(
   write: Placed,
   event: Replied<WriteMessage, WriteReplies> | Failed<WriteMessage>,
@@ -36,6 +38,7 @@ export function outcomeFor(
   if (event.kind === 'failure') return event;
   const { from, message, ms } = event;
   const reply = event.reply.get(write);
+  if (reply.kind === 'thrown') throw reply.error;
   return reply.kind === 'failed'
     ? { kind: 'failure', from, message, ms, ...reply.failure }
     : { kind: 'reply', from, message, ms, reply };

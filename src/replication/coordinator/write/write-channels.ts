@@ -7,7 +7,7 @@ import { dotsOfSiblings } from '../../../core/causality/sibling-list.ts';
 import { readSummary } from '../../../core/contexts/key-summary.ts';
 import { HedgeDelay, WRITES } from '../../../core/hedging/hedge-delay.ts';
 import type { MemberNumber, NodeId } from '../../../core/ids.ts';
-import { invariant } from '../../../core/invariant.ts';
+import { InvariantViolation, invariant } from '../../../core/invariant.ts';
 import { messageOf, StoreError } from '../../../platform/contracts/errors.ts';
 import { type CallBatcher, nextOutcome } from '../../../platform/rpc/call-batcher.ts';
 import { mayBeDeleted } from '../../replica/deleted-buckets.ts';
@@ -103,11 +103,11 @@ function remote<Message extends WriteMessage>(
   };
 }
 
-/** Errors: the given one, if it is a bug. */
+/** Errors: the given one, if it must stop the process. */
 function failedWith(error: unknown): WriteReply {
+  if (error instanceof InvariantViolation) throw error;
   const failure = failureOfError(error);
-  if (failure === undefined) throw error;
-  return { kind: 'failed', failure };
+  return failure === undefined ? { kind: 'thrown', error } : { kind: 'failed', failure };
 }
 
 const acknowledged = (entries: readonly Placed[]): WriteReplies => ByPlace.of(entries, () => ACK);
@@ -147,14 +147,8 @@ function storeChannel(deps: RefreshDeps, channels: WriteChannels): ChannelOf<'st
       const replies: WriteReplies = new ByPlace();
       storeLane(deps, channels, message, message.entries, timeoutMs, {
         replied: (entry, reply) => replies.set(entry, reply),
-        failed(entry, error) {
-          // After a refresh, nothing would catch the error of a bug.
-          if (message.entries.length === 1) listener.failed(error);
-          else replies.set(entry, failedWith(error));
-        },
-        ended() {
-          if (replies.find(firstOf(message.entries)) !== undefined) listener.done(replies);
-        },
+        failed: (entry, error) => replies.set(entry, failedWith(error)),
+        ended: () => listener.done(replies),
       });
     },
     encode,
@@ -221,6 +215,8 @@ const keepChannel = (deps: StoreDeps): LocalChannelOf<'keep'> => ({
           deps.hints.addOptional(owner, entry.write, missedWrite(deps, owner, entry));
         return ACK;
       } catch (error) {
+        // No request is left to fail.
+        if (!(error instanceof StoreError)) throw error;
         return failedWith(error);
       }
     };

@@ -72,7 +72,7 @@ export interface SummaryReader extends Placed {
   readonly task: Pick<WriteTask, 'write' | 'policy' | 'zone' | 'r' | 'firstSentMs'>;
 }
 
-/** A message concerns all writes of its lane at the time. */
+/** A message concerns all writes of its lane at the time. They may change afterwards, so it is encoded at once. */
 export type WriteMessage =
   | SummaryMessage
   | StoreMessage
@@ -129,7 +129,9 @@ export type WriteReply =
   | { readonly kind: 'ack' }
   /** The receiver of a delta has missed earlier writes to the key. Without `deltas`, it needs the whole value. */
   | { readonly kind: 'behind'; readonly deltas: HintedWrites | undefined }
-  | { readonly kind: 'failed'; readonly failure: Failure };
+  | { readonly kind: 'failed'; readonly failure: Failure }
+  /** A bug at this node. It fails only this write. */
+  | { readonly kind: 'thrown'; readonly error: unknown };
 
 /** This node has stored the write, and has yet to replicate it. */
 export interface StoredWrite extends PlacedWrite {

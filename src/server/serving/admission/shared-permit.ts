@@ -1,8 +1,10 @@
 import { EndOfStep } from '../../../platform/scheduling/end-of-step.ts';
 import type { Permit } from './work.ts';
 
-/** Each of its holders calls `release` once. */
-export type SharedPermit = Pick<Permit, 'release'>;
+export interface SharedPermit {
+  /** Each holder calls it exactly once. `measuredCost`, as in {@link Permit.release}, counts only for a lone holder. */
+  release(measuredCost?: number): void;
+}
 
 /** Each holder's share of the seats is freed when it ends, so one that waits for a slow node does not keep them all. */
 export function sharedAmong(holders: number, permit: Permit): SharedPermit {
