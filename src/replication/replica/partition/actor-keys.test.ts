@@ -20,7 +20,7 @@ it('has the keys and deletions that a map by counter would have', () => {
         const counter = known.first + offset;
         if (forgets) known.forget(Math.min(offset, known.length));
         else {
-          known.set(counter, key, isDeletion);
+          known.set({ counter, isDeletion, bytes: Buffer.from(`..${key}.`), start: 2, length: Buffer.byteLength(key) });
           model.set(counter, { key, isDeletion: isDeletion || model.get(counter)?.isDeletion === true });
         }
         for (const old of model.keys()) if (old < known.first) model.delete(old);

@@ -1,5 +1,5 @@
-import { utf8Length, writeUtf8 } from '../../../core/bytes.ts';
 import { decodedObjectKey, type ObjectKey } from '../../../core/ids.ts';
+import type { JournaledWrite } from './dot-journal.ts';
 
 /** A slot is three numbers: where its key starts in the texts, the key's length, and whether it is a deletion. */
 const SLOT = 3;
@@ -25,15 +25,15 @@ export class ActorKeys {
   constructor(public first: number) {}
 
   /** The counter must not be below `first`. A dot that was a deletion stays one. */
-  set(counter: number, key: ObjectKey, isDeletion: boolean): void {
+  set({ counter, isDeletion, bytes, start, length }: Omit<JournaledWrite, 'actor'>): void {
     const at = SLOT * (counter - this.first);
     if (at >= this.slots.length) this.resizeSlots(at + (at >> 1));
     if (isDeletion) this.slots[at + IS_DELETION] = 1;
     if (at >= SLOT * this.length) this.length = counter - this.first + 1;
-    else if (this.keyOf(counter) === key) return;
-    const length = utf8Length(key);
+    else if (this.bytesOf(counter) > 0 && !this.hasOtherKey(counter, bytes.subarray(start, start + length))) return;
     if (this.textBytes + length > this.texts.length) this.resizeTexts(Math.ceil(1.5 * (this.textBytes + length)));
-    writeUtf8(this.texts, this.textBytes, key, length);
+    const { texts, textBytes } = this;
+    for (let i = 0; i < length; i++) texts[textBytes + i] = bytes[start + i] ?? 0;
     this.slots[at] = this.textBytes;
     this.slots[at + LENGTH] = length;
     this.textBytes += length;

@@ -79,6 +79,41 @@ describe('the dot log', () => {
     );
   });
 
+  it('names every key below its limit, whichever logs are read in between and however often the journal fills', () => {
+    const anyStep = fc.record({
+      p: fc.nat(2),
+      who: fc.integer({ min: 1, max: 2 }),
+      size: fc.nat(700),
+      reads: fc.nat(9),
+    });
+    fc.assert(
+      fc.property(fc.array(anyStep, { maxLength: 200, size: 'max' }), (steps) => {
+        const logs = new DotLogs(1000);
+        const each = [logs.add(), logs.add(), logs.add()];
+        const last = new Map<string, number>();
+        const writes = steps.map(({ p, who, size, reads }, i) => {
+          const counter = (last.get(`${p} ${who}`) ?? 0) + 1;
+          last.set(`${p} ${who}`, counter);
+          const write = { p, dot: { actor: actor(who), counter }, key: key(`${i}${'ü'.repeat(size % 10 ? 1 : size)}`) };
+          each[p]?.add(write.dot, write.key);
+          if (reads === 0) expect(each[p]?.keyOf(write.dot)).toBe(write.key);
+          return write;
+        });
+        expect(writes.map(({ p, dot }) => each[p]?.keyOf(dot))).toEqual(writes.map((write) => write.key));
+        expect(logs.size).toBe(writes.length);
+      }),
+    );
+  });
+
+  it('names no key once it was removed', () => {
+    const logs = new DotLogs();
+    const log = logs.add();
+    log.add({ actor: a, counter: 1 }, key('x'));
+    logs.remove(log);
+    log.add({ actor: a, counter: 2 }, key('y'));
+    expect([logs.size, log.actors.size]).toEqual([0, 0]);
+  });
+
   it('gathers dots by key, or says that it does not know one', () => {
     const log = new DotLogs().add();
     log.add({ actor: a, counter: 1 }, key('x'));

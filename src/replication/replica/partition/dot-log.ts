@@ -14,6 +14,7 @@ import { decodedObjectKey, type ObjectKey, type Partition } from '../../../core/
 import { tryStore } from '../../../platform/contracts/errors.ts';
 import type { MetaChange, Store } from '../../../platform/contracts/ports.ts';
 import { ActorKeys } from './actor-keys.ts';
+import { DotJournal, type JournalEntry, type JournaledWrite, NO_ENTRY } from './dot-journal.ts';
 
 const SLOTS_MAX = 262_144;
 /** A dot that is further ahead drops the others: that costs less than the empty slots in between. */
@@ -25,14 +26,31 @@ const GAP_MAX = 1024;
 const DELETIONS_WINDOW = 64;
 /** Above this many missing writes, their keys are not looked up: a full comparison may leave millions. */
 const DOTS_LOOKED_UP_MAX = 8192;
+/** The journal then holds about a twentieth as many writes as the logs, and they are filed in a few milliseconds. */
+const JOURNAL_BYTES_PER_SLOT = 2;
 
 /** The logs of all partitions of a node, which share one limit. */
 export class DotLogs {
   private readonly logs = new Set<DotLog>();
-  /** Slots in memory, including empty ones. */
-  size = 0;
+  readonly journal: DotJournal;
+  /** Slots in memory, including empty ones. Writes in the journal have none yet. */
+  slots = 0;
 
-  constructor(readonly slotsMax = SLOTS_MAX) {}
+  constructor(readonly slotsMax = SLOTS_MAX) {
+    this.journal = new DotJournal(JOURNAL_BYTES_PER_SLOT * Math.min(slotsMax, SLOTS_MAX));
+  }
+
+  /** The slots of all writes. */
+  get size(): number {
+    this.emptyJournal();
+    return this.slots;
+  }
+
+  emptyJournal(): void {
+    if (this.journal.isEmpty) return;
+    for (const log of this.logs) log.fileJournaled();
+    this.journal.clear();
+  }
 
   add(): DotLog {
     const log = new DotLog(this);
@@ -41,7 +59,7 @@ export class DotLogs {
   }
 
   remove(log: DotLog): void {
-    log.forgetAll();
+    log.retire();
     this.logs.delete(log);
   }
 
@@ -51,7 +69,7 @@ export class DotLogs {
   }
 
   keepWithinLimit(): void {
-    if (this.size > this.slotsMax) for (const log of this.logs) log.forgetHalf();
+    if (this.slots > this.slotsMax) for (const log of this.logs) log.forgetHalf();
   }
 }
 
@@ -63,32 +81,54 @@ export class DotLogs {
  * key. A node that is stopped stores it for the next start ({@link storeDotLogs}).
  */
 export class DotLog {
-  readonly actors = new Map<Actor, ActorKeys>();
+  private readonly filed = new Map<Actor, ActorKeys>();
+  /** The latest of this log's writes that are only in the journal. */
+  private journaled: JournalEntry = NO_ENTRY;
+  private isRetired = false;
   /** For each key, the logged writes that left no sibling. */
   private deletions: Map<ObjectKey, DotSet> | undefined;
 
   constructor(private readonly all: DotLogs) {}
 
+  get actors(): ReadonlyMap<Actor, ActorKeys> {
+    this.fileJournaled();
+    return this.filed;
+  }
+
   add(dot: Dot, key: ObjectKey, isDeletion = false): void {
+    if (this.isRetired) return;
+    const { journal } = this.all;
+    if (!journal.hasSpaceFor(key)) this.all.emptyJournal();
+    this.journaled = journal.add(this.journaled, dot, key, isDeletion);
     const { actor, counter } = dot;
-    let known = this.actors.get(actor);
+    if (!isDeletion || !this.actors.get(actor)?.bytesOf(counter)) return;
+    this.deletions ??= new Map();
+    const older = counter > DELETIONS_WINDOW ? [{ actor, runs: [1, counter - DELETIONS_WINDOW] }] : EMPTY_DOTS;
+    this.deletions.set(key, addDot(subtract(this.deletionsOf(key), older), dot));
+  }
+
+  fileJournaled(): void {
+    const { journaled } = this;
+    if (journaled === NO_ENTRY) return;
+    this.journaled = NO_ENTRY;
+    this.all.journal.visit(journaled, (write) => this.file(write));
+  }
+
+  private file(write: JournaledWrite): void {
+    const { actor, counter } = write;
+    let known = this.filed.get(actor);
     if (known !== undefined && counter > known.first + known.length + GAP_MAX) {
       this.forget(actor, known, known.length);
       known = undefined;
     }
     if (known === undefined) {
       known = new ActorKeys(counter);
-      this.actors.set(actor, known);
+      this.filed.set(actor, known);
     }
     if (counter < known.first) return;
-    this.all.size -= known.length;
-    known.set(counter, key, isDeletion);
-    this.all.size += known.length;
-    if (isDeletion) {
-      this.deletions ??= new Map();
-      const older = counter > DELETIONS_WINDOW ? [{ actor, runs: [1, counter - DELETIONS_WINDOW] }] : EMPTY_DOTS;
-      this.deletions.set(key, addDot(subtract(this.deletionsOf(key), older), dot));
-    }
+    this.all.slots -= known.length;
+    known.set(write);
+    this.all.slots += known.length;
     this.all.keepWithinLimit();
   }
 
@@ -138,12 +178,15 @@ export class DotLog {
     }
   }
 
-  forgetAll(): void {
+  /** Forgets all writes, and takes no more: nothing would file them before the journal is reused. */
+  retire(): void {
     for (const [actor, known] of this.actors) this.forget(actor, known, known.length);
+    this.isRetired = true;
   }
 
+  /** Writes that are only in the journal stay. */
   forgetHalf(): void {
-    for (const [actor, known] of this.actors) this.forget(actor, known, Math.ceil(known.length / 2));
+    for (const [actor, known] of this.filed) this.forget(actor, known, Math.ceil(known.length / 2));
   }
 
   private forget(actor: Actor, known: ActorKeys, count: number): void {
@@ -156,8 +199,8 @@ export class DotLog {
       else this.deletions?.delete(key);
     }
     known.forget(count);
-    this.all.size -= count;
-    if (known.length === 0) this.actors.delete(actor);
+    this.all.slots -= count;
+    if (known.length === 0) this.filed.delete(actor);
   }
 }
 
