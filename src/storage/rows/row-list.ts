@@ -11,12 +11,12 @@ type Run = readonly number[];
 interface Cursor {
   readonly run: Run;
   at: number;
-  row: Row | undefined;
+  row: Row;
 }
 
-/** If one list fills the memtable, a checkpoint would take 150 ms to sort all its keys at once. */
-const UNSORTED_MAX = 4096;
-/** Runs are not merged beyond this length, for the same reason. */
+/** Sorting is part of the write that reaches this number, so it must take little time ... */
+const UNSORTED_MAX = 1024;
+/** ... and so must the merging of runs. */
 const RUN_LENGTH_MAX = 4 * UNSORTED_MAX;
 
 const searched = new RowKey();
@@ -58,23 +58,26 @@ export class RowList {
   /** The rows after the key `after`, or all, as of now: without keys that are added during the iteration. */
   *after(after: string | undefined, order = ASCENDING): Generator<Row, void> {
     const step = order.isReverse ? -1 : 1;
-    const cursors = this.sort().map((run): Cursor => {
+    // The cursor with the next row is the last one.
+    const cursors: Cursor[] = [];
+    const insert = (cursor: Cursor): void => {
+      const place = bisect(cursors.length, (i) => step * (cursors[i] ?? cursor).row.compare(cursor.row) > 0);
+      cursors.push(cursor);
+      for (let i = cursors.length - 1; i > place; i--) cursors[i] = cursors[i - 1] ?? cursor;
+      cursors[place] = cursor;
+    };
+    for (const run of this.sort()) {
       const at = this.firstAfter(run, after, order);
-      return { run, at, row: this.rowIn(run, at) };
-    });
-    for (;;) {
-      let first: Row | undefined;
-      let from: Cursor | undefined;
-      for (const cursor of cursors) {
-        const { row } = cursor;
-        if (row === undefined || (first !== undefined && step * row.compare(first) > 0)) continue;
-        first = row;
-        from = cursor;
-      }
-      if (first === undefined || from === undefined) return;
-      from.at += step;
-      from.row = this.rowIn(from.run, from.at);
-      yield first;
+      const row = this.rowIn(run, at);
+      if (row !== undefined) insert({ run, at, row });
+    }
+    for (let cursor = cursors.pop(); cursor !== undefined; cursor = cursors.pop()) {
+      yield cursor.row;
+      cursor.at += step;
+      const row = this.rowIn(cursor.run, cursor.at);
+      if (row === undefined) continue;
+      cursor.row = row;
+      insert(cursor);
     }
   }
 
