@@ -65,6 +65,8 @@ export class Contents {
   objects: number;
   active: Memtable;
   frozen: Memtable | undefined;
+  private frozenMs = 0;
+  private readonly clock: StoreSettings['clock'];
   private readonly splicedBytes: number;
   private readonly clocks = new CausalClocks();
   private readonly rows: RowTable;
@@ -86,6 +88,7 @@ export class Contents {
     this.active = new Memtable(this.rows);
     this.meta = new MetaRecords(table, this, this.rowKey);
     this.outlines = new Outlines(table, generation, outlinedBytes, (key) => this.isWritten(keyPartition(key), key));
+    this.clock = clock;
     this.splicedBytes = splicedBytes;
     for (const { key, value } of table.range(ALL_CLOCKS, 'clocks')) {
       const partition = keyPartition(key);
@@ -341,13 +344,14 @@ export class Contents {
   freeze(): Memtable {
     invariant(this.frozen === undefined, 'one checkpoint at a time');
     this.frozen = this.active;
+    this.frozenMs = this.clock.monotonicMs();
     this.active = new Memtable(this.rows);
     this.buckets.freeze();
     return this.frozen;
   }
 
   release(): void {
-    this.cache.adopt(this.frozen?.slabs ?? []);
+    this.cache.adopt(this.frozen?.slabs ?? [], this.frozenMs);
     this.frozen = undefined;
     this.trimCache();
     this.buckets.release();

@@ -40,16 +40,16 @@ export class RowCache {
     return !row.isLarge && this.isFresh(row.slab);
   }
 
-  /** Takes the slabs of a memtable that the state table has now. */
-  adopt(slabs: readonly Slab[]): void {
-    for (const slab of slabs) this.add(slab);
+  /** Takes the slabs of a memtable that the state table has now. Its first record was written after `frozenMs`. */
+  adopt(slabs: readonly Slab[], frozenMs: number): void {
+    for (const slab of slabs) this.add(slab, frozenMs);
   }
 
   /** Keeps an object that was read from the state table, if it is small. `before`: the key's unusable row, if any. */
   keep(key: RowKey, before: Row | undefined, region: Region, object: Uint8Array): void {
     if (object.length > READ_BYTES_MAX) return;
     const slab = this.table.slabFor(this.open && this.isFresh(this.open) ? this.open : undefined, key, object.length);
-    if (slab !== this.open) this.add(slab);
+    if (slab !== this.open) this.add(slab, this.clock.monotonicMs());
     this.open = slab;
     this.table.put(slab, key, before, region, UNKNOWN_WEIGHT, object);
   }
@@ -72,10 +72,10 @@ export class RowCache {
     return this.clock.monotonicMs() < slab.usableUntilMs;
   }
 
-  private add(slab: Slab): void {
+  private add(slab: Slab, checkedMs: number): void {
     slab.memtable = undefined;
     slab.large = undefined;
-    slab.usableUntilMs = this.clock.monotonicMs() + this.limits.cachedMs;
+    slab.usableUntilMs = checkedMs + this.limits.cachedMs;
     this.slabs.push(slab);
     this.bytes += slab.size;
   }

@@ -52,7 +52,7 @@ export interface LaneRules<Write> {
  */
 export class Lanes<Write extends Entrant> {
   /** By {@link Lanes.routeOf}. */
-  private readonly open = new Map<string | Partition, OpenLane<Write>[]>();
+  private open = new Map<string | Partition, OpenLane<Write>[]>();
   /** By the view's lists of owners. */
   private readonly routes = new WeakMap<readonly Member[], string>();
   private readonly starting = new EndOfStep(() => this.startAll());
@@ -76,7 +76,8 @@ export class Lanes<Write extends Entrant> {
 
   startAll(): void {
     const lanes = [...this.open.values()].flat();
-    this.open.clear();
+    // A map that is cleared keeps its entries until a major collection, once it has been in the old generation.
+    this.open = new Map();
     for (const lane of lanes) {
       // Every node then visits the state of a partition for all its writes in a row, while that is in the processor's cache.
       lane.writes.sort(byPartition).forEach(takePlace);

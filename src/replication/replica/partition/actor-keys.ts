@@ -30,12 +30,17 @@ export class ActorKeys {
     if (at >= this.slots.length) this.resizeSlots(at + (at >> 1));
     if (isDeletion) this.slots[at + IS_DELETION] = 1;
     if (at >= SLOT * this.length) this.length = counter - this.first + 1;
-    else if (this.bytesOf(counter) > 0 && !this.hasOtherKey(counter, bytes.subarray(start, start + length))) return;
+    else if (this.hasKey(counter, bytes, start, length)) return;
+    this.slots[at + LENGTH] = length;
+    // An operation on a set has a dot for each of its members, and they share one text.
+    if (this.hasKey(counter - 1, bytes, start, length)) {
+      this.slots[at] = this.slots[at - SLOT] ?? 0;
+      return;
+    }
     if (this.textBytes + length > this.texts.length) this.resizeTexts(Math.ceil(1.5 * (this.textBytes + length)));
     const { texts, textBytes } = this;
     for (let i = 0; i < length; i++) texts[textBytes + i] = bytes[start + i] ?? 0;
     this.slots[at] = this.textBytes;
-    this.slots[at + LENGTH] = length;
     this.textBytes += length;
   }
 
@@ -54,12 +59,15 @@ export class ActorKeys {
 
   /** Whether the dot is known to be a write to another key than this one, which is given as UTF-8. */
   hasOtherKey(counter: number, key: Uint8Array): boolean {
-    const length = this.bytesOf(counter);
-    if (length !== key.length) return length > 0;
+    return this.bytesOf(counter) > 0 && !this.hasKey(counter, key, 0, key.length);
+  }
+
+  private hasKey(counter: number, bytes: Uint8Array, from: number, length: number): boolean {
+    if (this.bytesOf(counter) !== length) return false;
     const start = this.slots[SLOT * (counter - this.first)] ?? 0;
     // Keys tend to differ at their ends.
-    for (let i = length - 1; i >= 0; i--) if (this.texts[start + i] !== key[i]) return true;
-    return false;
+    for (let i = length - 1; i >= 0; i--) if (this.texts[start + i] !== bytes[from + i]) return false;
+    return true;
   }
 
   /** The keys of the deletions among the oldest `count` slots. */
