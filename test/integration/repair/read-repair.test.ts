@@ -128,10 +128,9 @@ describe('a read that finds replicas differing', () => {
     await write('n2', put(key, 'at n2', { w: 1, context }));
     cluster.disk('n1').hold();
     const slow = { context, timeoutMs: 60_000 };
-    const requests = [
-      errorOf(api('n1').keys.write(put(key, 'at n1', { w: 2, ...slow }))),
-      errorOf(api('n1').keys.get(get(key, { r: 2, timeoutMs: 60_000 }))),
-    ];
+    const requests = [errorOf(api('n1').keys.write(put(key, 'at n1', { w: 2, ...slow })))];
+    await cluster.pass(1);
+    requests.push(errorOf(api('n1').keys.get(get(key, { r: 2, timeoutMs: 60_000 }))));
     await cluster.pass(20);
     const stopped = cluster.stop('n1');
     await cluster.pass(20);
