@@ -15,13 +15,13 @@ const STEPS = [['n1'], ['n2'], ['n1', released], ['n1'], ['n3'], ['n4'], ['n5']]
 
 let cluster: RealCluster;
 let client: QuorateClient;
+let batching: QuorateClient;
 beforeAll(async () => {
   cluster = await RealCluster.create({ nodes: IDS.length, timeouts: { drainNotice: '0ms' } });
   await cluster.start(IDS, released);
-  client = new QuorateClient(
-    IDS.map((id) => cluster.url(id)),
-    { retryWrites: true },
-  );
+  const urls = IDS.map((id) => cluster.url(id));
+  client = new QuorateClient(urls, { retryWrites: true });
+  batching = new QuorateClient(urls, { retryWrites: true, batch: true });
   for (const bucket of ['locks', 'redis']) await client.bucket(bucket).configure({ conflict: 'linearizable' });
 });
 afterAll(() => cluster.remove());
@@ -71,6 +71,16 @@ const CLIENTS: readonly ((turn: number) => Promise<void>)[] = [
     await client.put('locks', 'k', `${turn}`, { idempotencyKey: `${turn}` });
     await client.put('locks', 'k', `${turn}`, { idempotencyKey: `${turn}` });
     expect(await textOf('locks', 'k')).toBe(`${turn}`);
+  },
+  async (turn) => {
+    const keys = Array.from({ length: 100 }, (_, i) => `k${i}`);
+    const write = (key: string, i: number) =>
+      i % 10 === turn % 10 ? batching.delete('batched', key) : batching.put('batched', key, `${turn}`);
+    await Promise.all(keys.map(write));
+    const found = await Promise.all(keys.map((key) => batching.get('batched', key)));
+    expect(found.map((one) => (one.kind === 'value' ? one.text() : one.kind))).toEqual(
+      keys.map((_, i) => (i % 10 === turn % 10 ? 'missing' : `${turn}`)),
+    );
   },
   increment,
   async (turn) => {

@@ -103,6 +103,41 @@ describe('a node that returns to the release before', () => {
     expect(await contents('n1')).toEqual(await contents('n3'));
   });
 
+  it('has all that it has acknowledged if it was killed under batches', async () => {
+    const batch = async (query: string, items: readonly object[]) => {
+      const sent = { method: 'POST', headers: JSON_TYPE, body: JSON.stringify({ items }) };
+      return jsonOf(await ask('n1', `batch/bulk?${query}`, sent)).items as { status: number; value?: string }[];
+    };
+    const keysOf = (round: number) => Array.from({ length: 500 }, (_, i) => `${round}-${i}`);
+    const putRound = (round: number) =>
+      batch(
+        'w=all',
+        keysOf(round).map((key, i) => ({ op: 'put', key, value: key, ...(i % 2 === 0 && { ttl: '1h' }) })),
+      );
+    const acknowledged: number[] = [];
+    let next = 0;
+    const load = Promise.allSettled(
+      [1, 2, 3].map(async () => {
+        for (;;) {
+          const round = next++;
+          if ((await putRound(round)).every(({ status }) => status === 204)) acknowledged.push(round);
+        }
+      }),
+    );
+    await eventually(async () => acknowledged.length >= 20);
+    await cluster.kill(cluster.ids, 'SIGKILL');
+    await load;
+
+    // Alone, it cannot fetch what it has lost.
+    cluster.launch('n1', cluster.file, released);
+    const gets = (round: number) => keysOf(round).map((key) => ({ op: 'get', key }));
+    const valuesOf = async (round: number) => (await batch('r=1', gets(round))).map(({ value }) => value);
+    await expect.poll(() => valuesOf(acknowledged[0] ?? 0), { timeout: 60_000 }).toEqual(keysOf(acknowledged[0] ?? 0));
+    for (const round of acknowledged) expect(await valuesOf(round)).toEqual(keysOf(round));
+    await Promise.all([launch('n2'), launch('n3', released)]);
+    await restart('n1');
+  });
+
   it('fetches its data from upgraded nodes if it has lost its folder', async () => {
     const before = await contents('n1');
     await cluster.kill(['n1'], 'SIGTERM');
