@@ -163,7 +163,9 @@ function storeChannel(deps: RefreshDeps, channels: WriteChannels): ChannelOf<'st
 const replicateChannel = (deps: StoreDeps, relay: DeltaRelay): ChannelOf<'replicate'> => ({
   abandonsSuspects: true,
   local: notToSelf,
-  measured: (_, tookMs, nowMs, from) => deps.latencies.record('writes', from, tookMs, nowMs),
+  measured({ entries }, tookMs, nowMs, from) {
+    for (const _ of entries) deps.latencies.record('writes', from, tookMs, nowMs);
+  },
   ...remote<MessageOf<'replicate'>>(deps.batched.replicate, {
     encode: (out, { request }) => writeReplicateRequest(out, request),
     decode(body, { request }, { isCatchUp }, from) {
@@ -194,8 +196,8 @@ const flushChannel = (deps: StoreDeps): LocalChannelOf<'flush'> => ({
       (error: unknown) => listener.failed(new StoreError('storage-failed', messageOf(error))),
     );
   },
-  measured({ asOwner }, tookMs, nowMs) {
-    if (asOwner) deps.latencies.record('writes', deps.self, tookMs, nowMs);
+  measured({ entries, asOwner }, tookMs, nowMs) {
+    if (asOwner) for (const _ of entries) deps.latencies.record('writes', deps.self, tookMs, nowMs);
   },
 });
 
