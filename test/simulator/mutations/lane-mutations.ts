@@ -2,7 +2,7 @@ import type { Mutation } from './mutation.ts';
 
 const LANES = 'test/integration/writes/lanes.test.ts';
 const REPLACEMENT = 'src/core/reduction/replacement.test.ts';
-const BATCHES = 'batches are written and read while owners crash, disks fail, and messages are lost';
+const SLOW_DISKS = 'batches are written at one owner while the others have slow disks, and the power fails';
 
 /** Writes that share a machine, and the shortcut of the merge. */
 export const LANE_MUTATIONS: readonly Mutation[] = [
@@ -54,7 +54,7 @@ export const LANE_MUTATIONS: readonly Mutation[] = [
     replace: 'if (true)',
     checkers: ['copies', 'acknowledgements', 'strict quorum', 'acknowledged writes', 'shown values'],
     seedsMax: 1,
-    scenario: BATCHES,
+    scenario: SLOW_DISKS,
   },
   {
     name: 'a write replaces all of a key although its dot is known',
@@ -62,8 +62,7 @@ export const LANE_MUTATIONS: readonly Mutation[] = [
     file: 'core/reduction/replacement.js',
     find: ' || hasSeen(mine, causalClock, dot)',
     replace: '',
-    checkers: ['invariant', 'crash'],
-    seedsMax: 10,
+    test: REPLACEMENT,
   },
   {
     name: 'a write replaces a sibling that it does not cover',

@@ -208,6 +208,15 @@ const SCENARIOS: ReadonlyMap<string, Plan> = new Map([
       [...tenTimes(1000, (atMs) => crash(atMs, Math.floor(atMs / 1000) % 3, 200)), { ...disk(1, 5), readErrors: 0.2 }],
     ),
   ],
+  [
+    'batches are written at one owner while the others have slow disks, and the power fails',
+    plan(
+      2,
+      5000,
+      requests(0, 5000, 20, (i) => ({ kind: 'put', ...batchOf(i - (i % 5)), node: 0, key: i, context: 'none' })),
+      [disk(1, 300), disk(2, 300), powerCut(4050, 1), powerCut(4050, 2)],
+    ),
+  ],
   ...HINT_SCENARIOS,
   ...HOST_SCENARIOS,
   ...EXCHANGE_SCENARIOS,
