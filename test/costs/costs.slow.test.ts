@@ -56,10 +56,10 @@ const BULK_LIMITS: ByNodes<readonly [messages: number, steps: number]> = {
 
 /** The lookups of a new key are mostly those of its bucket's counts: one in each partition after a checkpoint. */
 const CALL_LIMITS: Readonly<Record<string, readonly [lookups: number, checksums: number, clockReads: number]>> = {
-  'PUT, new key': [1.2, 7.1, 23.2],
-  'PUT, stored key': [5, 17, 35.2],
-  'batch item, new key': [1.2, 7.2, 21.2],
-  'batch item, stored key': [5, 17, 33.2],
+  'PUT, new key': [1.2, 7.1, 7.3],
+  'PUT, stored key': [0, 12, 16.2],
+  'batch item, new key': [1.2, 7.2, 5.3],
+  'batch item, stored key': [0, 12, 13.2],
 };
 
 /** Limits are rounded, ids vary in length, and one more heartbeat may fall into the idle period. */
