@@ -50,9 +50,6 @@ export const CHURN_MUTATIONS: readonly Mutation[] = [
     file: 'storage/checkpoint.js',
     find: 'before !== undefined && oldRegion !== region',
     replace: "before !== undefined && region === 'nowhere'",
-    // A node that starts again finds more objects than it had.
-    checkers: ['remains', 'lost folders'],
-    seedsMax: 1,
-    scenario,
+    test: 'test/integration/replica/replaced-tombstones.test.ts',
   },
 ];
