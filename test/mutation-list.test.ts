@@ -7,6 +7,7 @@ import { compiledText } from './simulator/mutations/mutant.ts';
 import { isSimulated, mutated, type SimulatedMutation } from './simulator/mutations/mutation.ts';
 import { MUTATIONS } from './simulator/mutations/mutations.ts';
 import { RACE_SCENARIOS } from './simulator/scenarios/race-scenarios.ts';
+import { RETRY_SCENARIOS } from './simulator/scenarios/retry-scenarios.ts';
 import { scenarioNames } from './simulator/scenarios/scenarios.ts';
 import { typescriptFiles } from './tidy/project-files.ts';
 
@@ -67,7 +68,9 @@ describe('the list of mutations', () => {
     const simulated = MUTATIONS.filter(isSimulated);
     expect(simulated.flatMap(({ checkers }) => checkers).filter((checker) => !isThere(checker))).toEqual([]);
     const scenarios = simulated.flatMap(({ scenario }) => scenario ?? []);
-    // test/simulator/runs/special-seeds.test.ts runs every race.
-    expect(new Set([...scenarios, ...RACE_SCENARIOS.keys()])).toEqual(new Set(scenarioNames()));
+    // test/simulator/runs/special-seeds.test.ts runs every race and retry.
+    expect(new Set([...scenarios, ...RACE_SCENARIOS.keys(), ...RETRY_SCENARIOS.keys()])).toEqual(
+      new Set(scenarioNames()),
+    );
   });
 });

@@ -1,21 +1,28 @@
 import { type Container, mergeRemote, replaceCovered, strip } from '../../src/core/causality/container.ts';
 import { type Actor, type Dot, sameDot } from '../../src/core/causality/dot.ts';
-import { addDots, type DotSet, dotSetOf, union } from '../../src/core/causality/dot-set.ts';
+import { addDots, type DotSet, dotSetOf, EMPTY_DOTS, hasDot, union } from '../../src/core/causality/dot-set.ts';
 import { checkReplaced, MissingVersions } from '../../src/core/causality/partial-container.ts';
-import type { Sibling } from '../../src/core/causality/sibling-list.ts';
+import { dotsOfSiblings, type Sibling } from '../../src/core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAfter } from '../../src/core/causality/timestamp.ts';
 import { applyOperation, type OperationContext } from '../../src/core/crdt/apply-operation.ts';
-import { withoutExpiredEntries } from '../../src/core/crdt/crdt-kind.ts';
-import { decodeEntries, isExpiryEntry, receiptsVersion } from '../../src/core/crdt/entries.ts';
+import { deletionOfExpiry } from '../../src/core/crdt/deleted-expiry.ts';
+import {
+  decodeEntries,
+  encodeEntry,
+  isExpiryEntry,
+  outlivesValue,
+  receiptsVersion,
+} from '../../src/core/crdt/entries.ts';
 import { foldDuplicates } from '../../src/core/crdt/fold-duplicates.ts';
 import { deletionOfHidden } from '../../src/core/crdt/hidden-entries.ts';
 import { mergedValues } from '../../src/core/crdt/merged-value.ts';
 import type { Operation, Step } from '../../src/core/crdt/operation.ts';
-import { mayContinue } from '../../src/core/crdt/sums.ts';
-import { lastTimestamp, reduce, visible } from '../../src/core/reduction/reduction.ts';
+import { mayContinue, removedSums, statesRemoved } from '../../src/core/crdt/sums.ts';
+import { winnerEndMs } from '../../src/core/races/winners.ts';
+import { lastTimestamp, reduce, visible, withoutExpired } from '../../src/core/reduction/reduction.ts';
 import { isReceiptPage } from '../../src/core/versions/encoded-version.ts';
 import type { IsStable } from '../../src/core/versions/kind.ts';
-import { headOf, openCrdtEntry } from '../../src/core/versions/version.ts';
+import { encodeVersion, headOf, NO_CONTENT, openCrdtEntry } from '../../src/core/versions/version.ts';
 import { ReplicaCopy } from './causality.ts';
 
 export const increment = (by: number, field = ''): Step => ({ kind: 'increment', field, by });
@@ -88,15 +95,11 @@ export class TypedCopy {
     const dot = this.nextDot();
     const stored = copy.stored();
     this.before = { stored, causalClock: copy.causalClock };
-    this.lastTimestamp = timestampAfter(
-      Math.max(this.lastTimestamp, lastTimestamp(stored.siblings)) as Timestamp,
-      nowMs,
-    );
     const { covered, added: current } = applyOperation(stored.siblings, operation, {
       ...{ dot, nowMs, causalClock: copy.causalClock, context: undefined, expiresMs: undefined, receipt: undefined },
       sums: [],
       canKeepExpiry: !hasLegacyExpiry,
-      timestamp: this.lastTimestamp,
+      timestamp: this.nextTimestamp(),
       continues: (earlier) => mayContinue(copy.causalClock, { actor, counter: dot.counter }, earlier),
       ...more,
     });
@@ -105,6 +108,25 @@ export class TypedCopy {
     const dots = added.length === 0 ? [dot] : added.map((one) => one.dot);
     this.keep(replaceCovered(stored, copy.causalClock, covered, added), dots);
     return { change: { siblings: added, context: addDots(covered, dots) }, whole: copy.filled(), dots };
+  }
+
+  /** Deletes what a client has read, and leaves the tombstone that a replica would. */
+  delete({ context = EMPTY_DOTS, sums }: ReturnType<TypedCopy['read']>): void {
+    const { siblings, copy } = this;
+    const timestamp = this.nextTimestamp();
+    const head = { timestamp, expiresMs: winnerEndMs(timestamp), isTombstone: true, receipts: [] };
+    const { entries } = decodeEntries(siblings);
+    const removal = { causalClock: copy.causalClock, context, sums, continues: () => false };
+    const states = statesRemoved(entries, removal, () => true);
+    const ofSums = states.length === 0 ? [] : [encodeEntry('counter', removedSums([], states).entry, { timestamp })];
+    const covered = siblings.filter((one) => hasDot(context, one.dot) && !outlivesValue(one));
+    this.writeAsOwner(dotsOfSiblings(covered), [encodeVersion({ ...NO_CONTENT, ...head }), ...ofSums]);
+  }
+
+  private nextTimestamp(): Timestamp {
+    const latest = Math.max(this.lastTimestamp, lastTimestamp(this.siblings)) as Timestamp;
+    this.lastTimestamp = timestampAfter(latest, this.nowMs);
+    return this.lastTimestamp;
   }
 
   take(sent: Sent): void {
@@ -126,7 +148,7 @@ export class TypedCopy {
   /** Drops what has ended. By default all owners know every write. */
   dropExpired(isStable: IsStable = () => true): void {
     const { siblings, context } = this.copy.stored();
-    const left = withoutExpiredEntries(siblings, this.nowMs, isStable);
+    const left = withoutExpired(siblings, NO_TIMESTAMP, this.nowMs, isStable);
     this.copy.keep({ siblings: left.siblings, context }, this.copy.causalClock);
   }
 
@@ -141,9 +163,9 @@ export class TypedCopy {
     return fold !== undefined;
   }
 
-  /** Deletes the hidden entries that are due. False if there are none. */
+  /** Deletes the hidden entries or deleted expiries that are due. False if there are none. */
   deleteHidden(isStable: IsStable = () => true): boolean {
-    const deletion = deletionOfHidden(this.siblings, this.nowMs, isStable);
+    const deletion = deletionOfHidden(this.siblings, this.nowMs, isStable) ?? deletionOfExpiry(this.siblings, isStable);
     if (deletion !== undefined) this.writeAsOwner(deletion.covered, deletion.versions);
     return deletion !== undefined;
   }

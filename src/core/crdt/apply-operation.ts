@@ -1,11 +1,13 @@
+import { dotsOf } from '../causality/container.ts';
 import type { Dot } from '../causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS, hasDot, subtract } from '../causality/dot-set.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { type Timestamp, timestampMs } from '../causality/timestamp.ts';
 import { groupedBy } from '../lists.ts';
+import { valuesIn } from '../versions/sibling-stats.ts';
 import type { CrdtType } from '../versions/version.ts';
-import { withoutAbandonedExpiries } from './abandoned-expiry.ts';
 import { recordOfAttempt } from './attempt-record.ts';
+import { effectiveEntries } from './deleted-expiry.ts';
 import {
   type CrdtEntry,
   type DecodedEntries,
@@ -74,7 +76,7 @@ export function applyOperation(
   ctx: OperationContext,
 ): OperationDelta {
   const { type, steps } = operation;
-  const { entries, receipts } = decodeEntries(siblings);
+  const { entries, receipts } = decodeEntries(effectiveEntries(siblings));
   const ofValue = entries.filter((one) => one.type === type && isValueEntry(one));
   const isRemoval = onlyRemoves(operation);
   const change = new DeltaBuilder(type, { entries: ofValue, receipts }, ctx, expiryOfOperation(ctx, isRemoval));
@@ -83,7 +85,9 @@ export function applyOperation(
   change.noteReceipts(steps);
   change.noteRemovedSums(entries);
   const sums = new LatestStates([...ctx.sums, ...change.counted]).all;
-  return { covered: dotSetOf(change.covered), added: change.added, sums, unseen: dotSetOf(change.unseen) };
+  // A tombstone may count as an entry, but it has to stay for attempts that have yet to arrive.
+  const covered = subtract(dotSetOf(change.covered), dotsOf({ siblings: valuesIn(siblings) }));
+  return { covered, added: change.added, sums, unseen: dotSetOf(change.unseen) };
 }
 
 function expiryOfOperation(
@@ -130,7 +134,7 @@ class DeltaBuilder {
     private readonly expiry: Expiry,
   ) {
     const { nowMs } = ctx;
-    const all = valuesOf(withoutAbandonedExpiries(before));
+    const all = valuesOf(before.entries);
     const current = all.filter((value) => !isValueExpired(value, nowMs)).flat();
     this.current = current;
     for (const one of current) if (one.entry.kind !== 'expiry') this.field(one.entry.field).entries.push(one);

@@ -3,7 +3,7 @@
 import { compareDots, type Dot } from '../causality/dot.ts';
 import { type Timestamp, timestampAt } from '../causality/timestamp.ts';
 import type { DecodedEntry, ReceiptPage } from './entries.ts';
-import { type AttemptRecord, attemptRecordIn, fieldHash, type OperationReceipt } from './receipt-list.ts';
+import { type AttemptRecord, attemptRecordIn, fieldHash } from './receipt-list.ts';
 
 export const NOTHING_REPLACED = 0;
 
@@ -25,21 +25,9 @@ export function recordOfAttempt(
  * began. Any other may have followed a removal, and yet have an earlier timestamp from a slow clock.
  */
 function begunByOf({ sibling: { dot }, timestamp }: DecodedEntry, pages: readonly ReceiptPage[]): number {
-  const [record] = attemptOf(dot, pages)?.receipts.flatMap((receipt) => attemptRecordIn(receipt) ?? []) ?? [];
+  const page = pages.find(({ sibling }) => sibling.dot.actor === dot.actor && sibling.dot.counter > dot.counter);
+  const [record] = page?.list.ofWrite(dot.counter).flatMap((receipt) => attemptRecordIn(receipt) ?? []) ?? [];
   return record?.begunBy ?? timestamp + SKEW_MAX;
-}
-
-/** The receipts that one owner has given for one operation. */
-export interface Attempt {
-  readonly page: ReceiptPage;
-  readonly receipts: readonly OperationReceipt[];
-}
-
-/** The attempt that has written the dot. Undefined if it has no receipts here. The pages must ascend by dot. */
-export function attemptOf({ actor, counter }: Dot, pages: readonly ReceiptPage[]): Attempt | undefined {
-  const page = pages.find(({ sibling }) => sibling.dot.actor === actor && sibling.dot.counter > counter);
-  const receipts = page?.list.ofWrite(counter) ?? [];
-  return page === undefined || receipts.length === 0 ? undefined : { page, receipts };
 }
 
 function hashOf(dots: readonly Dot[]): number {

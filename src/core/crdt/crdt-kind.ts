@@ -6,7 +6,6 @@ import { timestampAt, timestampMs } from '../causality/timestamp.ts';
 import { expiryIn, isReceiptPage, isRemoval, mayExpire } from '../versions/encoded-version.ts';
 import type { ExpiryResult, IsStable, SiblingKind } from '../versions/kind.ts';
 import { statsOf } from '../versions/sibling-stats.ts';
-import { withoutAbandonedExpiries } from './abandoned-expiry.ts';
 import { duplicateIncrements } from './duplicate-increments.ts';
 import {
   type DecodedEntries,
@@ -85,7 +84,7 @@ export function visibleUntilMs(siblings: Siblings): number {
 /** The values without their hidden entries, except those of which nothing else is left. They may have expired. */
 function shownValues(decoded: DecodedEntries): readonly (readonly DecodedEntry[])[] {
   const hidden = hiddenEntries(decoded);
-  const values = valuesOf(withoutAbandonedExpiries(decoded));
+  const values = valuesOf(decoded.entries);
   const shown = hidden.size === 0 ? values : values.map((value) => value.filter(({ sibling }) => !hidden.has(sibling)));
   return shown.filter(hasContent);
 }
@@ -120,7 +119,7 @@ export function onlyReceiptsExpire(siblings: Siblings): boolean {
  * - a removal, once nothing can arrive that it removes;
  * - receipts that have expired, once no duplicate of their operations can arrive from another owner. They stay while
  *   they name an increment that is in the sums twice ({@link ./fold-duplicates.ts}), or decide whether an entry is hidden
- *   or an expiry abandoned ({@link ./hidden-entries.ts}).
+ *   ({@link ./hidden-entries.ts}).
  */
 export function withoutExpiredEntries(siblings: Siblings, nowMs: number, isStable: IsStable): ExpiryResult {
   const decoded = decodeEntries(siblings);
@@ -135,7 +134,7 @@ export function withoutExpiredEntries(siblings: Siblings, nowMs: number, isStabl
     const canDrop = !needed.includes(one) && isStable(one.timestamp, one.sibling.dot);
     dropOrWait(one.sibling, timestampMs(one.timestamp), canDrop);
   }
-  for (const value of valuesOf(withoutAbandonedExpiries(decoded))) {
+  for (const value of valuesOf(decoded.entries)) {
     const expiresMs = expiryOf(value);
     if (expiresMs === undefined || expiresMs > nowMs) continue;
     const canDrop = isStable(timestampAt(expiresMs));

@@ -15,7 +15,7 @@ import {
 } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../causality/timestamp.ts';
 import { type CrdtType, headOf } from '../versions/version.ts';
-import { mayHaveAbandonedExpiry } from './abandoned-expiry.ts';
+import { hasDeletedExpiry } from './deleted-expiry.ts';
 import {
   type DecodedEntry,
   decodeEntries,
@@ -106,8 +106,8 @@ class EntryIndex {
         if (this.latestSetter?.expiresMs === undefined) return undefined;
         found.add(this.latestSetter.sibling);
       }
-      const decoded = decodeEntries(inOrder([...found]));
-      if (isValueExpired(decoded.entries.filter(isValueEntry), nowMs) || mayHaveAbandonedExpiry(decoded))
+      const deciding = inOrder([...found]);
+      if (isValueExpired(decodeEntries(deciding).entries.filter(isValueEntry), nowMs) || hasDeletedExpiry(deciding))
         return undefined;
     }
     return { siblings: inOrder([...found]), lastTimestamp: this.lastTimestamp };

@@ -1,7 +1,6 @@
 import type { Dot } from '../causality/dot.ts';
 import type { Sibling } from '../causality/sibling-list.ts';
 import { CRDT_TYPES, type CrdtType } from '../versions/version.ts';
-import { withoutAbandonedExpiries } from './abandoned-expiry.ts';
 import { CRDT_RULES } from './crdt-rules.ts';
 import { duplicateIncrements } from './duplicate-increments.ts';
 import { type DecodedEntry, decodeEntries, expiryOf, isValueEntry, latestOf, removalsFrom } from './entries.ts';
@@ -24,9 +23,8 @@ export interface MergedValue {
 /** One value per CRDT type: several only after concurrent writes of different types. Errors: DecodeError. */
 export function mergedValues(siblings: readonly Sibling[]): readonly MergedValue[] {
   const decoded = decodeEntries(siblings);
-  const all = withoutAbandonedExpiries(decoded);
   return CRDT_TYPES.flatMap((type) => {
-    const entries = all.filter((one) => one.type === type && isValueEntry(one));
+    const entries = decoded.entries.filter((one) => one.type === type && isValueEntry(one));
     const latest = latestOf(entries);
     const content = entries.filter(({ entry }) => entry.kind !== 'expiry');
     const latestContent = latestOf(content);

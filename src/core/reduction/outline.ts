@@ -11,9 +11,10 @@ import { type Container, decodeContainer, encodeContainer } from '../causality/c
 import { inOrder, type Sibling, type Siblings } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP } from '../causality/timestamp.ts';
 import { visibleUntilMs } from '../crdt/crdt-kind.ts';
+import { effectiveEntries } from '../crdt/deleted-expiry.ts';
 import { encodeEntry } from '../crdt/entries.ts';
-import { hasCrdtEntries } from '../versions/encoded-version.ts';
-import { crdtEntriesIn, valuesIn } from '../versions/sibling-stats.ts';
+import { hasCrdtEntries, isCrdtEntry } from '../versions/encoded-version.ts';
+import { valuesIn } from '../versions/sibling-stats.ts';
 import { decodeVersion } from '../versions/version.ts';
 
 /** Both are encoded. Undefined if the container cannot be read, or if its outline would not be much smaller. */
@@ -27,8 +28,7 @@ export function outlineOf(stored: Uint8Array): Uint8Array | undefined {
 /** Errors: DecodeError. */
 export function outline({ siblings, context }: Container): Container {
   const values = valuesIn(siblings);
-  const entries = values.length === 0 ? siblings : crdtEntriesIn(siblings);
-  return { siblings: inOrder([...values.map(withoutValue), ...placeholderOf(entries)]), context };
+  return { siblings: inOrder([...values.map(withoutValue), ...placeholderOf(siblings)]), context };
 }
 
 /** Whether the outline gives clients the same context as its container. That of a CRDT depends on all its entries. */
@@ -39,10 +39,10 @@ function withoutValue({ dot, version }: Sibling): Sibling {
 }
 
 /** A set with one member, which is visible for as long as the entries are. */
-function placeholderOf(entries: Siblings): Siblings {
-  const [first] = entries;
-  if (first === undefined) return entries;
-  const untilMs = visibleUntilMs(entries);
+function placeholderOf(siblings: Siblings): Siblings {
+  const first = siblings.find(({ version }) => isCrdtEntry(version));
+  if (first === undefined) return [];
+  const untilMs = visibleUntilMs(effectiveEntries(siblings));
   const head = { timestamp: NO_TIMESTAMP, expiresMs: Number.isFinite(untilMs) ? untilMs : undefined };
   return [{ dot: first.dot, version: encodeEntry('set', { kind: 'member', field: '', member: '' }, head) }];
 }

@@ -13,7 +13,7 @@
  *    causality, and three writes in a circle would erase each other.
  */
 
-import type { Container } from '../causality/container.ts';
+import { type Container, hasSibling } from '../causality/container.ts';
 import {
   areSame,
   type Difference,
@@ -24,9 +24,11 @@ import {
 } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampMs } from '../causality/timestamp.ts';
 import { crdtKind, onlyReceiptsExpire } from '../crdt/crdt-kind.ts';
+import { effectiveEntries, hasDeletedExpiry } from '../crdt/deleted-expiry.ts';
 import { rankedValuesIn } from '../races/rank.ts';
 import {
   expiryIn,
+  hasCrdtEntries,
   isCollectable,
   isLinearizable,
   isPermanent,
@@ -57,7 +59,7 @@ export const lacksValueOf = (before: Container, after: Container): boolean =>
 
 export function visible(siblings: Siblings, lwwUntil: Timestamp, nowMs: number): Siblings {
   if (arePermanent(siblings)) return siblings;
-  return joined(byKind(siblings).map(([kind, own]) => kind.visible(own, lwwUntil, nowMs)));
+  return joined(byKind(siblings, effectiveEntries).map(([kind, own]) => kind.visible(own, lwwUntil, nowMs)));
 }
 
 export function permanent(siblings: Siblings): Siblings {
@@ -72,11 +74,21 @@ export function withoutExpired(
   isStable: IsStable,
   hasTouches = false,
 ): ExpiryResult {
-  const all = byKind(siblings).map(([kind, own]) => kind.withoutExpired(own, lwwUntil, nowMs, isStable, hasTouches));
+  // The tombstone of a delete outlasts the expiries that it ends (rule deletes-end-expiry).
+  const isValueStable = hasCrdtEntries(siblings) && hasDeletedExpiry(siblings) ? () => false : isStable;
+  const all = byKind(siblings, effectiveEntries).map(([kind, own]) => {
+    if (kind !== crdtKind) return kind.withoutExpired(own, lwwUntil, nowMs, isValueStable, hasTouches);
+    const left = kind.withoutExpired(own, lwwUntil, nowMs, isStable);
+    return own === siblings ? left : { ...left, siblings: withoutDotsOf(valuesIn(siblings), left.siblings) };
+  });
   const sinceMs = Math.min(...all.map(({ blockedSinceMs = Number.POSITIVE_INFINITY }) => blockedSinceMs));
   const blockedSinceMs = Number.isFinite(sinceMs) ? sinceMs : undefined;
   return { siblings: joined(all.map((one) => one.siblings)), blockedSinceMs };
 }
+
+/** Without the entries that tombstones only count as. */
+const withoutDotsOf = (values: Siblings, entries: Siblings): Siblings =>
+  entries.filter(({ dot }) => !hasSibling({ siblings: values }, dot));
 
 export function masksOlder(sibling: Sibling, lwwUntil: Timestamp): boolean {
   return isCollectable(sibling.version) && byKind([sibling]).some(([kind]) => kind.masksOlder(sibling, lwwUntil));
@@ -101,13 +113,13 @@ export function arePermanent(siblings: Siblings): boolean {
  * The siblings of each kind. Nearly always there is one. Writers that have not seen each other may leave values beside
  * CRDT entries. A linearizable version replaces all other values (law 3).
  */
-function byKind(siblings: Siblings): readonly (readonly [SiblingKind, Siblings])[] {
+function byKind(siblings: Siblings, entriesIn = crdtEntriesIn): readonly (readonly [SiblingKind, Siblings])[] {
   const values = valuesIn(siblings);
   if (values.length === 0) return [[crdtKind, siblings]];
   const linearizable = values.filter(({ version }) => isLinearizable(version));
   const ofValues =
     linearizable.length > 0 ? ([linearizableKind, linearizable] as const) : ([valueKind, values] as const);
-  return values === siblings ? [ofValues] : [ofValues, [crdtKind, crdtEntriesIn(siblings)]];
+  return values === siblings ? [ofValues] : [ofValues, [crdtKind, entriesIn(siblings)]];
 }
 
 function joined(all: readonly Siblings[]): Siblings {

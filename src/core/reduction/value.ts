@@ -85,6 +85,7 @@ function compareTimestamps(a: SiblingWithHead, b: SiblingWithHead): number {
  *   last one.
  * - A tombstone that hides an older version stays as long as that. If the older version has no order, only a write that
  *   covers both ends this.
+ * - The tombstone of a delete stays until every earlier operation on a CRDT has arrived (rule deletes-end-expiry).
  * - A winner leaves a tombstone until all its losers have arrived, and have gone (rule deletes-are-ranked).
  * - An expired value leaves a tombstone while this replica may have missed a touch (rule latest-touch-wins). Without
  *   its sibling, the value would count as deleted, and the other owners would drop it too.
@@ -129,6 +130,7 @@ function canDrop(head: HeadWithReceipts, lwwUntil: Timestamp, isStable: IsStable
   const { timestamp, expiresMs, receipts, marks } = head;
   if (expiresMs !== undefined && (receipts.length > 0 || marks !== undefined))
     return isStable(timestampAt(expiresMs), undefined, TIMEOUT_MS_MAX);
+  if (head.isTombstone && expiresMs === winnerEndMs(timestamp)) return hasAllLosers(timestamp, isStable);
   // Legacy: the delete with which 0.5.0 takes a duplicate back. No write is older.
   if (timestamp === NO_TIMESTAMP) return true;
   return timestamp > lwwUntil || isStable(timestamp);

@@ -25,6 +25,7 @@ import { mergedValues } from '../../core/crdt/merged-value.ts';
 import type { Step } from '../../core/crdt/operation.ts';
 import type { SumState } from '../../core/crdt/sum-states.ts';
 import { epoch, nodeId, objectKey, partition } from '../../core/ids.ts';
+import { TIMEOUT_MS_MAX } from '../../core/timeout.ts';
 import { isCrdtEntry } from '../../core/versions/encoded-version.ts';
 import { LWW_FOREVER } from '../../core/versions/kind.ts';
 import { type CrdtType, decodeVersion } from '../../core/versions/version.ts';
@@ -494,7 +495,9 @@ describe('a deleted counter', () => {
       const total = left.length === 0 ? undefined : left.reduce((sum, { by }) => sum + by, 0);
       for (const owner of all) {
         expect(owner.value).toBe(total);
-        owner.replicas.of(address.partition).dropExpired(address.key, nowMs, { isStable: () => true });
+        owner.replicas
+          .of(address.partition)
+          .dropExpired(address.key, nowMs + 2 * TIMEOUT_MS_MAX, { isStable: () => true });
         expect(owner.value).toBe(total);
         if (total === undefined) expect(owner.filled.siblings).toEqual([]);
       }

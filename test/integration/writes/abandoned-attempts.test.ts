@@ -2,76 +2,20 @@
 
 import { describe, expect, it } from 'vitest';
 import { ByteWriter } from '../../../src/core/bytes.ts';
-import { decodeContainer } from '../../../src/core/causality/container.ts';
 import { timestampAt } from '../../../src/core/causality/timestamp.ts';
 import { decodeEntries } from '../../../src/core/crdt/entries.ts';
 import type { Step } from '../../../src/core/crdt/operation.ts';
 import { marksIn } from '../../../src/core/idempotency/mark-pages.ts';
-import { type NodeId, objectKey, partition } from '../../../src/core/ids.ts';
+import type { NodeId } from '../../../src/core/ids.ts';
 import { type CrdtType, headWithReceipts } from '../../../src/core/versions/version.ts';
 import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
+import { COPYING, HOUR_MS, operation, RECEIPTS_GONE_MS, start } from '../../support/abandoned-attempts.ts';
 import { backupOf, restoreFolders } from '../../support/backups.ts';
 import { add, assign, increment, remove as removal } from '../../support/crdts.ts';
-import { InProcessCluster } from '../../support/in-process-cluster.ts';
+import type { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';
-import { errorOf, get, put, remove, valuesOf } from '../../support/requests.ts';
-
-const HOUR_MS = 3_600_000;
-/** After this time, receipts have expired, and their expiry is stable. */
-const RECEIPTS_GONE_MS = 660_000;
-const COPYING: readonly unknown[] = [METHOD.sync, METHOD.unchanged, METHOD.missing, METHOD.compare, METHOD.replicate];
-
-/** A cluster of three nodes has no fourth. */
-type Ring = [NodeId, NodeId, NodeId, NodeId];
-
-const operation = (type: CrdtType, steps: Step | Step[], more: Partial<WriteRequest> = {}): WriteRequest =>
-  put('k', '', { change: { kind: 'operate', operation: { type, steps: [steps].flat() } }, ...more });
-
-/** `stalled`, `other` and `third` own the key. */
-async function start(nodes = 3) {
-  const cluster = new InProcessCluster({ nodes, partitions: 1, zones: nodes, sloppy: true });
-  await cluster.start();
-  await cluster.pass(1500);
-  const [stalled, other, third, outsider] = cluster.node('n1').api.ringOf('b', 'k').preferenceList as Ring;
-  const write = (node: string, request: WriteRequest) => cluster.settle(cluster.node(node).api.keys.write(request));
-  const readAt = (node: string, r: 2 | 'all') => cluster.settle(cluster.node(node).api.keys.get(get('k', { r })));
-  const stored = (node: string) => cluster.store(node).read(partition(0), objectKey('b', 'k'));
-  let names = 0;
-  /** As the Node client sends it. */
-  const firstAttempt = (request: WriteRequest) => ({ ...request, idempotencyKey: `write ${++names}`, ageMs: 0 });
-  /** From now on, no write reaches or leaves the stalled owner. Reads do. */
-  const withholdWrites = () => {
-    cluster.loses = (from, to, message) => [from, to].includes(stalled) && COPYING.includes(requestMethod(message));
-  };
-  const cutOff = () => {
-    for (const id of cluster.ids) if (id !== stalled) cluster.cut(stalled, id);
-  };
-  /** The stalled owner stores the first attempt, which reaches no other node. Returns the retry. */
-  const abandon = async (request: WriteRequest) => {
-    const first = firstAttempt(request);
-    withholdWrites();
-    const { details } = await errorOf(write(stalled, { ...first, timeoutMs: 50, sloppy: false }));
-    expect(details.outcome).toBe('unknown');
-    return { ...first, ageMs: 500 };
-  };
-  return {
-    ...{ cluster, stalled, other, third, outsider, write, readAt, firstAttempt, withholdWrites, cutOff, abandon },
-    call: (request: WriteRequest) => write(other, firstAttempt(request)),
-    async retryElsewhere(request: WriteRequest) {
-      const retry = await abandon(request);
-      cutOff();
-      await write(other, retry);
-    },
-    async heal() {
-      cluster.loses = () => false;
-      for (const id of cluster.ids) if (id !== stalled) cluster.mend(stalled, id);
-      await cluster.pass(6000);
-    },
-    read: async () => valuesOf(await readAt(third, 'all')),
-    siblingsAt: (node: string) => (stored(node) ? decodeContainer(stored(node) ?? new Uint8Array()).siblings : []),
-  };
-}
+import { errorOf, put, remove, valuesOf } from '../../support/requests.ts';
 
 describe.each([3, 5])('on %i nodes, a first attempt that arrives after its ttl has passed', (nodes) => {
   it.each([
@@ -280,87 +224,6 @@ describe.each([3, 5])('on %i nodes, a first attempt that arrives after a removal
     await call(removed === undefined ? remove('k') : operation(type, removed));
     await heal();
     expect(await read()).toEqual(expected);
-  });
-});
-
-describe.each([
-  ['counter', increment(1), increment(10), '10', '10'],
-  ['set', add('tea'), add('milk'), '["milk"]', '["milk","tea"]'],
-  ['map', increment(1, 'visits'), assign('name', 'Ada'), '{"name":"Ada"}', '{"name":"Ada"}'],
-] as const)('the ttl of a first attempt on a deleted %s', (type, old, next, expected, withoutTwins) => {
-  type Started = Awaited<ReturnType<typeof start>>;
-  const expiring = operation(type, old, { ttlMs: 20_000 });
-  const begin = ({ call }: Started) => call(operation(type, next));
-
-  async function retryAndDelete({ retryElsewhere, call }: Started, request = expiring) {
-    await retryElsewhere(request);
-    await call(remove('k'));
-  }
-
-  /** Each ends the first value and begins the next. Where no twin can be hidden, the removed member returns. */
-  const stories: Record<string, (started: Started) => Promise<unknown>> = {
-    'arrives before that begins': async (started) => {
-      await retryAndDelete(started);
-      await started.heal();
-      await begin(started);
-    },
-    'arrives after that has begun': async (started) => {
-      await retryAndDelete(started);
-      await begin(started);
-    },
-    'is at the owner where that begins, which lacks the retry and the delete': async (started) => {
-      await retryAndDelete(started);
-      await started.write(started.stalled, operation(type, next, { w: 1, r: 1 }));
-    },
-    'has a retry that was followed by a removal': async (started) => {
-      await started.retryElsewhere(expiring);
-      await started.call(operation(type, type === 'counter' ? increment(-1) : removal('absent')));
-      await started.call(remove('k'));
-      await begin(started);
-    },
-  };
-  const storiesWithoutTwins: typeof stories = {
-    'has a retry that read no majority': async (started) => {
-      const retry = await started.abandon(expiring);
-      started.cutOff();
-      await started.write(started.other, { ...retry, w: 1 });
-      await started.call(remove('k'));
-      await begin(started);
-    },
-    'is later than its retry': async (started) => {
-      const { cluster, stalled, other, write } = started;
-      const first = started.firstAttempt(expiring);
-      started.cutOff();
-      await write(other, { ...first, ageMs: 500 });
-      await cluster.pass(3000);
-      await write(stalled, { ...first, w: 1 });
-      await started.call(remove('k'));
-      await begin(started);
-    },
-  };
-
-  it.each([
-    ...Object.entries(stories).map(([name, story]) => [name, story, expected] as const),
-    ...Object.entries(storiesWithoutTwins).map(([name, story]) => [name, story, withoutTwins] as const),
-  ])('does not expire the next value if it %s', async (_, story, value) => {
-    const started = await start();
-    const { cluster, heal, read, siblingsAt } = started;
-    await story(started);
-    await heal();
-    await cluster.pass(20_000);
-    expect(await read()).toEqual([value]);
-    await cluster.pass(RECEIPTS_GONE_MS);
-    expect(await read()).toEqual([value]);
-    for (const id of cluster.ids) expect(siblingsAt(id)).toEqual(siblingsAt('n1'));
-  });
-
-  it('goes with its receipts, and leaves nothing', async () => {
-    const started = await start();
-    const { cluster, heal, siblingsAt } = started;
-    await retryAndDelete(started, { ...expiring, ttlMs: HOUR_MS });
-    await heal();
-    const isGone = () => cluster.ids.every((id) => siblingsAt(id).length === 0);
-    await cluster.until(isGone, 'the key to go', 2 * RECEIPTS_GONE_MS);
   });
 });
 

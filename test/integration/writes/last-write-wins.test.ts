@@ -59,7 +59,8 @@ describe('a last-write-wins bucket', () => {
     cutOff('n3', 'mend');
     await cluster.pass(6000);
     for (const node of cluster.ids) expect(await values('split', node)).toEqual([]);
-    await cluster.pass(40_000);
+    // The delete has found nothing, so its tombstone also waits for operations on a CRDT.
+    await cluster.pass(70_000);
     expect(objects()).toEqual(before);
   });
 

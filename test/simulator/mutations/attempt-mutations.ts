@@ -4,7 +4,8 @@ const ABANDONED = 'test/integration/writes/abandoned-attempts.test.ts';
 const FORWARDED = 'test/integration/writes/forwarded-puts.test.ts';
 const FINAL = { rule: 'final-timestamps', test: ABANDONED } as const;
 const TWINS = { rule: 'attempts-end-together', test: 'src/core/crdt/duplicate-entries.slow.test.ts' } as const;
-const ABANDONED_EXPIRY = { ...TWINS, test: 'src/core/crdt/abandoned-expiry.test.ts' } as const;
+const DELETED_EXPIRY = { rule: 'deletes-end-expiry', test: 'src/core/crdt/deleted-expiry.test.ts' } as const;
+const TOMBSTONES = { ...DELETED_EXPIRY, test: 'test/integration/writes/deleted-expiries.test.ts' } as const;
 const EMPTY_COUNTERS = { ...TWINS, test: 'src/core/crdt/empty-counters.test.ts' } as const;
 const RETRIES = { rule: 'retries-stay-remembered', test: ABANDONED } as const;
 const MARKS = { ...RETRIES, test: 'test/integration/writes/marked-receipts.test.ts' } as const;
@@ -101,23 +102,58 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an owner deletes the sums of an empty counter without removing their states',
     file: 'core/crdt/hidden-entries.js',
-    find: '[...versions, version]',
-    replace: 'versions',
+    find: 'versions: [version]',
+    replace: 'versions: []',
     ...EMPTY_COUNTERS,
   },
   {
-    name: 'an expiry counts as abandoned although another operation has replaced its twin',
-    file: 'core/crdt/abandoned-expiry.js',
-    find: '|| mayHaveReplacedTwins(orphans, latest)',
-    replace: '',
-    ...ABANDONED_EXPIRY,
+    name: 'a delete ends no expiry that it has not seen',
+    file: 'core/crdt/deleted-expiry.js',
+    find: 'setter.timestamp < deletedAt',
+    replace: 'false',
+    ...DELETED_EXPIRY,
   },
   {
-    name: 'an owner deletes an abandoned expiry without overriding that of its sum',
-    file: 'core/crdt/hidden-entries.js',
-    find: 'expiries.map(neverAfter)',
+    name: 'what returns to a deleted key never expires',
+    file: 'core/crdt/deleted-expiry.js',
+    find: '!value.every(setsExpiry)',
+    replace: 'true',
+    ...DELETED_EXPIRY,
+  },
+  {
+    name: 'an owner deletes an ended expiry without overriding that of its members',
+    file: 'core/crdt/deleted-expiry.js',
+    find: 'nevers.map(({ version }) => version)',
     replace: '[]',
-    ...ABANDONED_EXPIRY,
+    ...DELETED_EXPIRY,
+  },
+  {
+    name: 'a tombstone goes before the expiry that it ends',
+    file: 'core/reduction/reduction.js',
+    find: '&& hasDeletedExpiry(siblings)',
+    replace: '&& false',
+    ...DELETED_EXPIRY,
+  },
+  {
+    name: 'an operation with a ttl replaces the tombstone of a delete',
+    file: 'core/crdt/apply-operation.js',
+    find: 'siblings: valuesIn(siblings)',
+    replace: 'siblings: []',
+    ...DELETED_EXPIRY,
+  },
+  {
+    name: 'the tombstone of a delete does not wait for earlier operations',
+    file: 'core/reduction/value.js',
+    find: 'expiresMs === winnerEndMs(timestamp)',
+    replace: 'false',
+    ...TOMBSTONES,
+  },
+  {
+    name: 'the delete of an empty key leaves no tombstone',
+    file: 'replication/replica/writes/new-versions.js',
+    find: '|| hasOnlyTombstones(key)',
+    replace: '',
+    ...TOMBSTONES,
   },
   {
     name: 'an attempt does not count the entries that it removes as replaced',
@@ -250,6 +286,16 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
     replace: 'true ? values',
     checkers: ['removed update'],
     ...SIMULATED,
+  },
+  {
+    name: 'in a simulation, a delete ends no expiry that it has not seen',
+    rule: 'deletes-end-expiry',
+    file: 'core/crdt/deleted-expiry.js',
+    find: 'setter.timestamp < deletedAt',
+    replace: 'false',
+    checkers: ['lost update', 'early expiry'],
+    seedsMax: 1,
+    scenario: 'the first attempt of an increment with a ttl arrives after the key was deleted, and has begun again',
   },
   {
     name: 'in a simulation, an entry is hidden whatever its attempt has replaced',

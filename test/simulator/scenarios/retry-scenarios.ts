@@ -73,6 +73,14 @@ export const RETRY_SCENARIOS: ReadonlyMap<string, Plan> = new Map([
     ]),
   ],
   [
+    'the first attempt of an increment with a ttl arrives after the key was deleted, and has begun again',
+    retries([
+      { atMs: 0, ...ARRIVES_LATE, steps: [increment(1)], ttlMs: 1000 },
+      { atMs: 1, nodes: [1], kind: 'delete', steps: [] },
+      { atMs: 2, nodes: [1], steps: [assign('Ada')] },
+    ]),
+  ],
+  [
     'an owner that has missed an assignment from a clock that is ahead assigns the field of a large map',
     retries(
       [

@@ -7,6 +7,7 @@ import { HINT_SCENARIOS } from './hint-scenarios.ts';
 import { HOST_SCENARIOS } from './host-scenarios.ts';
 import { RACE_SCENARIOS } from './race-scenarios.ts';
 import { OWNERSHIP_SCENARIOS, REPAIR_SCENARIOS } from './repair-scenarios.ts';
+import { RETRY_SCENARIOS } from './retry-scenarios.ts';
 import {
   type Ask,
   crash,
@@ -224,6 +225,7 @@ const SCENARIOS: ReadonlyMap<string, Plan> = new Map([
   ...OWNERSHIP_SCENARIOS,
   ...DATA_TYPE_SCENARIOS,
   ...RACE_SCENARIOS,
+  ...RETRY_SCENARIOS,
   ...CHURN_SCENARIOS,
 ]);
 

@@ -1,13 +1,14 @@
 import type { Dot } from '../../../core/causality/dot.ts';
 import { timestampAt, timestampMs } from '../../../core/causality/timestamp.ts';
 import { visibleEntries } from '../../../core/crdt/crdt-kind.ts';
+import { effectiveEntries } from '../../../core/crdt/deleted-expiry.ts';
 import { duplicateIncrements } from '../../../core/crdt/duplicate-increments.ts';
 import { decodeEntries, type ReceiptPage, receiptPagesIn } from '../../../core/crdt/entries.ts';
 import { areWorthFolding, foldDuplicates } from '../../../core/crdt/fold-duplicates.ts';
 import { decidingPages } from '../../../core/crdt/hidden-entries.ts';
 import type { NodeId, ObjectKey, Partition } from '../../../core/ids.ts';
 import type { IsStable } from '../../../core/versions/kind.ts';
-import { crdtEntriesIn, statsOf } from '../../../core/versions/sibling-stats.ts';
+import { statsOf } from '../../../core/versions/sibling-stats.ts';
 import type { Clock, Logger } from '../../../platform/contracts/ports.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { PartitionReplica } from '../partition/partition-replica.ts';
@@ -69,7 +70,7 @@ export class ReceiptLimits {
   ): void {
     const view = this.deps.currentView();
     if (view?.servingOwnersOf(replica.partition)[0]?.id !== this.deps.self) return;
-    const stored = crdtEntriesIn(replica.container(key).siblings);
+    const stored = effectiveEntries(replica.container(key).siblings);
     const deciding = decidingPages(decodeEntries(stored));
     const mayGo = (page: ReceiptPage): boolean => isFinal(page) && !deciding.has(page.sibling);
     const fold = foldDuplicates(visibleEntries(stored, nowMs), mayGo, timestampAt(nowMs));

@@ -9,6 +9,7 @@ import {
   type Siblings,
 } from '../../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampMs } from '../../../core/causality/timestamp.ts';
+import { deletionOfExpiry } from '../../../core/crdt/deleted-expiry.ts';
 import { moveIndex } from '../../../core/crdt/entry-index.ts';
 import { orphanedExpiries } from '../../../core/crdt/expiry-entry.ts';
 import { deletionOfHidden } from '../../../core/crdt/hidden-entries.ts';
@@ -303,7 +304,7 @@ export class PartitionReplica implements ReplicaKeys {
     let mine = this.container(key);
     // Without its dot in the clock, a sibling that is missing here would come back.
     if (!isSubset(dotsOf(mine), this.causalClock)) return { isChanged: false, blockedSinceMs: nowMs, hasValue: true };
-    const hidden = deletionOfHidden(mine.siblings, nowMs, isStable);
+    const hidden = deletionOfHidden(mine.siblings, nowMs, isStable) ?? deletionOfExpiry(mine.siblings, isStable);
     if (hidden !== undefined && this.writeAsOwner(key, hidden.covered, hidden.versions)) mine = this.container(key);
     const { stored, owesWrite } = this.reduced(key, mine);
     const { siblings: live, blockedSinceMs } = withoutExpired(stored.siblings, lwwUntil, nowMs, isStable, hasTouches);

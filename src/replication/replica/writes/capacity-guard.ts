@@ -2,6 +2,7 @@ import { type Container, hasSibling, versionBytes } from '../../../core/causalit
 import { difference, LONG_LIST, type Siblings } from '../../../core/causality/sibling-list.ts';
 import { valueBytesIn } from '../../../core/cluster/bucket-properties.ts';
 import { visibleEntries } from '../../../core/crdt/crdt-kind.ts';
+import { effectiveEntries } from '../../../core/crdt/deleted-expiry.ts';
 import type { ObjectKey } from '../../../core/ids.ts';
 import { bytesIn, weightOfSiblings } from '../../../core/reduction/weight.ts';
 import { isRemoval, isTombstone } from '../../../core/versions/encoded-version.ts';
@@ -121,7 +122,7 @@ export class CapacityGuard {
     const valueBytes = this.valueBytesOf(key);
     let bytes = crdtBytes(after.siblings);
     // Expired CRDT entries may still be stored.
-    if (bytes > valueBytes) bytes = crdtBytes(visibleEntries(after.siblings, this.nowMs()));
+    if (bytes > valueBytes) bytes = crdtBytes(visibleEntries(effectiveEntries(after.siblings), this.nowMs()));
     if (bytes > valueBytes && bytes > crdtBytes(before.siblings))
       throw new StoreError('value-too-large', `the value would take ${bytes} bytes, the limit is ${valueBytes}`, {
         outcome: 'not_applied',

@@ -130,10 +130,14 @@ it('operations are remembered as long by a node whose clock has been put back', 
   expect(Math.min(...ends)).toBeGreaterThanOrEqual(3_600_000 + 600_000);
 });
 
-it('a delete takes sums of ended actors, and leaves their receipts', () => {
+it('a delete takes sums of ended actors, and leaves a tombstone and their receipts', () => {
   const counted = apply({ ...change('counter', [increment(1)]), idempotencyKey: 'a' }, there, 1);
   const deleted = apply(deletion(floor(2, 1)), here, 1, counted.stored);
-  expect(deleted.stored.siblings.map(({ version }) => headOf(version).crdtTag)).toEqual(['counter', 'receipts']);
+  expect(deleted.stored.siblings.map(({ version }) => headOf(version).crdtTag)).toEqual([
+    undefined,
+    'counter',
+    'receipts',
+  ]);
   expect(visible(deleted.stored.siblings, NO_TIMESTAMP, 0)).toEqual([]);
 });
 

@@ -23,6 +23,7 @@ import { hasCrdtEntries } from '../../../core/versions/encoded-version.ts';
 import { LWW_FOREVER } from '../../../core/versions/kind.ts';
 import { EncodedReceipt, NO_RECEIPTS } from '../../../core/versions/receipt.ts';
 import { valuesIn } from '../../../core/versions/sibling-stats.ts';
+import { hasOnlyTombstones } from '../../../core/versions/tombstone.ts';
 import { encodeVersion, headOf, NO_CONTENT, timestampOf } from '../../../core/versions/version.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { Sequence } from '../../../platform/contracts/ports.ts';
@@ -153,7 +154,8 @@ export class NewVersions {
       majorityZone === undefined && !write.mayEndAtMinority && !isLww && hasFormat(FIRST_WITH_RANKED_DELETES);
     const replacedWinner = inheritsWinner ? highestWinnerIn(replaced) : undefined;
     const isTombstone = change.kind === 'delete';
-    const winnerRank = majorityZone === undefined ? replacedWinner?.rank : timestamp;
+    const winnerRank =
+      majorityZone === undefined && !(isTombstone && mayEndCrdt(before)) ? replacedWinner?.rank : timestamp;
     const lifeMs = isTombstone ? tombstoneLifeMs(receipts, winnerRank) : ttlMs;
     if (isTombstone && lifeMs === undefined && timestamp > lwwUntil(key)) return undefined;
     const { value, contentType, meta } = change.kind === 'put' ? change : NO_CONTENT;
@@ -233,6 +235,9 @@ export class NewVersions {
     return checksum32(out.view()) >>> 0;
   }
 }
+
+/** Even an empty key may have a CRDT at another owner. Its delete needs a tombstone like a winner's (rule deletes-end-expiry). */
+const mayEndCrdt = (key: Container): boolean => hasCrdtEntries(key.siblings) || hasOnlyTombstones(key);
 
 /** A time to live or an expiry time, as for `expiryTimeMs`. Undefined if the tombstone has nothing to keep. */
 function tombstoneLifeMs(receipts: readonly EncodedReceipt[], winnerRank: Timestamp | undefined): number | undefined {

@@ -1,0 +1,92 @@
+/**
+ * A delete ends every expiry that was set before it, even one that it has not seen (rule deletes-end-expiry).
+ *
+ * An abandoned attempt may arrive after the delete, and its `ttl` would decide when the next value expires. So the
+ * delete leaves a tombstone. An expiry is *deleted* if its setter is earlier than that.
+ *
+ * Law: if a value has a deleted expiry, and an entry that keeps the expiry, the tombstone counts as a setter of "never".
+ * An owner stores that very entry before the tombstone goes.
+ *
+ * Why not always count it? What returns to a deleted key would stay for ever, although each operation had a `ttl`.
+ *
+ * Why may the entry that keeps the expiry be earlier than the tombstone? Its owner's clock may be slow, or a second
+ * delete with an old context may have replaced the tombstone that it has followed.
+ */
+
+import type { Dot } from '../causality/dot.ts';
+import { inOrder, NO_SIBLINGS, type Sibling, type Siblings } from '../causality/sibling-list.ts';
+import { isCrdtEntry, isReceiptPage, isTombstone, mayExpire } from '../versions/encoded-version.ts';
+import type { IsStable } from '../versions/kind.ts';
+import { crdtEntriesIn, statsOf } from '../versions/sibling-stats.ts';
+import { timestampOf } from '../versions/version.ts';
+import { type DecodedEntry, decodeEntries, encodeEntry, latestSetterOf, setsExpiry, valuesOf } from './entries.ts';
+
+/** A write that replaces the `covered` siblings by the versions. */
+export interface Deletion {
+  readonly covered: readonly Dot[];
+  readonly versions: readonly Uint8Array[];
+}
+
+interface DeletedExpiry {
+  readonly value: readonly DecodedEntry[];
+  readonly setter: DecodedEntry;
+  readonly tombstone: Sibling;
+}
+
+const NONE: readonly never[] = [];
+
+/** The CRDT entries among the siblings, with the "never" that a tombstone counts as. That has the tombstone's dot. */
+export function effectiveEntries(siblings: Siblings): Siblings {
+  if (statsOf(siblings).values === 0) return siblings;
+  const nevers = deletedExpiries(siblings).filter(isContinued).map(neverOf);
+  return nevers.length === 0 ? crdtEntriesIn(siblings) : inOrder([...crdtEntriesIn(siblings), ...nevers]);
+}
+
+/** Whether the key's tombstone must stay, because an expiry would apply to the next value without it. */
+export const hasDeletedExpiry = (siblings: Siblings): boolean => deletedExpiries(siblings).length > 0;
+
+/**
+ * Stores the "never" of a continued value, and deletes the expiry of an empty one. Undefined if there is neither, or an
+ * owner may still have more of the value (rule drop-on-proof).
+ */
+export function deletionOfExpiry(siblings: Siblings, isStable: IsStable): Deletion | undefined {
+  const due = deletedExpiries(siblings).filter(
+    (one) => (isContinued(one) || one.value.every(isForExpiry)) && isStable(timestampOf(one.tombstone.version)),
+  );
+  if (due.length === 0) return undefined;
+  const setters = due.flatMap(({ value }) => value.filter((one) => isForExpiry(one) && setsExpiry(one)));
+  const nevers = due.filter(isContinued).map(neverOf);
+  return { covered: setters.map(({ sibling }) => sibling.dot), versions: nevers.map(({ version }) => version) };
+}
+
+function deletedExpiries(siblings: Siblings): readonly DeletedExpiry[] {
+  const { values, collectable } = statsOf(siblings);
+  const tombstone = latestTombstoneIn(values === 0 ? NO_SIBLINGS : collectable);
+  if (tombstone === undefined) return NONE;
+  const deletedAt = timestampOf(tombstone.version);
+  // Usually the delete has seen all setters, and the next value need not be decoded.
+  if (!collectable.some(({ version }) => isExpiringEntry(version) && timestampOf(version) < deletedAt)) return NONE;
+  return valuesOf(decodeEntries(siblings).entries).flatMap((value) => {
+    const setter = latestSetterOf(value);
+    return setter?.expiresMs !== undefined && setter.timestamp < deletedAt ? { value, setter, tombstone } : NONE;
+  });
+}
+
+/** That of an expired put counts too: the put has replaced the tombstone of the delete before it. */
+function latestTombstoneIn(siblings: Siblings): Sibling | undefined {
+  const tombstones = siblings.filter(({ version }) => isTombstone(version) && !isCrdtEntry(version));
+  return tombstones.sort((a, b) => timestampOf(a.version) - timestampOf(b.version)).at(-1);
+}
+
+const isExpiringEntry = (version: Uint8Array): boolean =>
+  isCrdtEntry(version) && mayExpire(version) && !isReceiptPage(version);
+
+const isForExpiry = ({ entry }: DecodedEntry): boolean => entry.kind === 'expiry';
+
+const isContinued = ({ value }: DeletedExpiry): boolean => !value.every(setsExpiry);
+
+/** It overrides the expiry in the attempt's sums and members too, and loses to every `ttl` that follows the delete. */
+function neverOf({ setter: { type, sinceMs }, tombstone: { dot, version } }: DeletedExpiry): Sibling {
+  const timestamp = timestampOf(version);
+  return { dot, version: encodeEntry(type, { kind: 'expiry', field: '' }, { timestamp, sinceMs }) };
+}
