@@ -47,6 +47,12 @@ export class CallOrder {
     return update.beganMs <= (removal.seen?.endedMs ?? this.untilMs(removal));
   }
 
+  /** Whether some attempt of the delete may have the later timestamp. One with a context gets it when it is stored. */
+  mayFollow(removal: Call, update: Call): boolean {
+    const untilMs = Math.max(this.untilMs(removal), removal.seen === undefined ? 0 : lastStoredMs(removal));
+    return update.beganMs <= untilMs + this.skewMs;
+  }
+
   mustSee(removal: Call, update: Call): boolean {
     if (removal.seen !== undefined) return this.isDue(update, removal.seen);
     return this.needsMajority(removal) && update.majorityAcknowledgedMs < removal.beganMs;

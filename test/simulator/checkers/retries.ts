@@ -22,7 +22,8 @@ interface Update {
  *
  * - `lost update`: An acknowledged update is there, unless a removal or delete may have seen it, or it may have
  *   expired. An assignment may also give way to one that does not precede it.
- * - `early expiry`: A value expires no sooner than some call says whose expiry no acknowledged call has replaced.
+ * - `early expiry`: A value expires no sooner than some call says whose expiry no acknowledged call has replaced or
+ *   deleted.
  * - `exact value`: Each increment counts once at most, and nothing is shown that nobody has sent.
  * - `late expiry`: A value expires no later than some such call says, unless it may have begun after them.
  * - `removed update`: An update is gone if an acknowledged removal or delete must have seen it.
@@ -55,7 +56,7 @@ class RetryChecker {
       this.checkExact(read, shown);
       const needed = this.updates.filter((update) => this.mustStay(update, read));
       this.checkLost(read, needed, shown);
-      if (needed.length > 0 && read.fields.size > 0) this.checkExpiry(read);
+      if (needed.length > 0 && read.fields.size > 0) this.checkExpiry(read, needed);
       this.checkRemoved(read, shown);
     }
   }
@@ -88,12 +89,13 @@ class RetryChecker {
     this.report('lost update', `${read.name} misses ${describeCall(lost.call)}${instead}`);
   }
 
-  private checkExpiry(read: Read): void {
+  private checkExpiry(read: Read, needed: readonly Update[]): void {
     const { order } = this;
     this.simulation.tally.judged('early expiry');
     const setters = this.calls.filter((call) => setsExpiry(call) && order.mayShow(call, read));
     const binding = setters.filter((call) => order.isDue(call, read) && !this.mayBeDeleted(call, read));
-    const latest = setters.filter((call) => !binding.some((later) => this.precedes(call, later)));
+    const isDeleted = (call: Call): boolean => needed.some((update) => this.isDeletedBefore(call, update.call, read));
+    const latest = setters.filter((call) => !binding.some((later) => this.precedes(call, later)) && !isDeleted(call));
     const mayHaveNone = binding.every((call) => this.mayHaveEnded(call, read));
     if (read.expiresMs === NEVER && mayHaveNone) return;
     const what = `${read.name} expires at ${read.expiresMs}, after ${latest.map(describeCall).join(' and ')}`;
@@ -108,7 +110,17 @@ class RetryChecker {
   private mayBeDeleted(call: Call, read: Read): boolean {
     const { order } = this;
     const deletes = this.calls.filter((other) => other.operation.kind === 'delete' && order.mayShow(other, read));
-    return deletes.some((other) => order.maySee(other, call));
+    return deletes.some((other) => order.mayFollow(other, call));
+  }
+
+  /** Whether a delete has ended the expiry of `setter` before `call` began, whether or not it has seen that. */
+  private isDeletedBefore(setter: Call, call: Call, read: Read): boolean {
+    const { order } = this;
+    const follows = (one: Call): boolean =>
+      one.seen === undefined ? this.precedes(setter, one) : order.precedesByClocks(setter, one);
+    const isBetween = (one: Call): boolean =>
+      !one.isBeforeUpgrade && order.isDue(one, read) && follows(one) && one.acknowledgedMs < call.beganMs;
+    return !setsExpiry(call) && this.calls.some((one) => one.operation.kind === 'delete' && isBetween(one));
   }
 
   /** Whether the value that the call has changed may have expired before the read. */
@@ -117,7 +129,8 @@ class RetryChecker {
     const setters = this.calls.filter((other) => setsExpiry(other) && order.mayShow(other, read));
     const isEarlier = (other: Call): boolean =>
       setsExpiry(call) ? this.precedes(other, call) : this.latestEndMs(other) + order.skewMs < call.beganMs;
-    return setters.some((other) => !isEarlier(other) && this.mayHaveExpired(other, read));
+    const applies = (other: Call): boolean => !isEarlier(other) && !this.isDeletedBefore(other, call, read);
+    return setters.some((other) => applies(other) && this.mayHaveExpired(other, read));
   }
 
   private checkRemoved(read: Read, shown: readonly Update[]): void {
