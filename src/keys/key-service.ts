@@ -80,6 +80,14 @@ export class KeyService implements KeyApi {
     });
   }
 
+  servingOrder(bucket: string, keys: readonly string[]): Iterable<number> {
+    const { currentView, partitionOf } = this.eventual;
+    if (currentView() === undefined) return keys.keys();
+    // A typed array is sorted without calls of a comparison.
+    const ranks = new Float64Array(keys.map((key, index) => partitionOf(objectKey(bucket, key)) * keys.length + index));
+    return ranks.sort().map((rank) => rank % keys.length);
+  }
+
   async list(request: ListKeysRequest): Promise<ListKeysResult> {
     const { clock, properties, slowLog } = this.eventual;
     const startedMs = clock.monotonicMs();

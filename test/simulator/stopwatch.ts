@@ -82,6 +82,7 @@ export class Stopwatch {
       },
       expectsLargePatches: (bucket) => keys.expectsLargePatches(bucket),
       isIndexed: (bucket) => keys.isIndexed(bucket),
+      servingOrder: (...batch) => keys.servingOrder(...batch),
       listBuckets: (after, timeoutMs) => keys.listBuckets(after, timeoutMs),
       usageOf: (bucket, timeoutMs) => keys.usageOf(bucket, timeoutMs),
       countKeys: (bucket, timeoutMs) => keys.countKeys(bucket, timeoutMs),

@@ -113,6 +113,10 @@ export class MemoryNodeApi implements admin.NodeApi, api.KeyApi {
     return requests.map((request) => this.write(request));
   }
 
+  servingOrder(_: string, keys: readonly string[]): Iterable<number> {
+    return keys.keys();
+  }
+
   async write(request: api.WriteRequest): Promise<api.WriteResult> {
     const { bucket, key, change, ttlMs, context, returnValue } = request;
     const object = objectKey(bucket, key);

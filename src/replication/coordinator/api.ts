@@ -24,6 +24,11 @@ export interface KeyApi {
   write(request: WriteRequest): Promise<WriteResult>;
   /** Writes several keys concurrently, in no order. Each has its own outcome. */
   writeAll(requests: readonly WriteRequest[]): readonly Promise<WriteResult>[];
+  /**
+   * The indexes of the keys, in the order in which they are served fastest: partition by partition. Equal keys keep their
+   * order.
+   */
+  servingOrder(bucket: string, keys: readonly string[]): Iterable<number>;
   /** Errors: bad-parameter (the cursor), not-supported, not-ready, quorum-impossible, deadline-exceeded. */
   list(request: ListKeysRequest): Promise<ListKeysResult>;
   /** Whether this node has an index of the bucket's keys, so that a listing costs only its page. */

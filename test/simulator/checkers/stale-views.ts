@@ -31,6 +31,7 @@ export function watchStaleViews(simulation: Simulation, node: NodeId, keys: KeyA
     list: (request) => keys.list(request),
     expectsLargePatches: (bucket) => keys.expectsLargePatches(bucket),
     isIndexed: (bucket) => keys.isIndexed(bucket),
+    servingOrder: (...batch) => keys.servingOrder(...batch),
     listBuckets: (after, timeoutMs) => keys.listBuckets(after, timeoutMs),
     usageOf: (bucket, timeoutMs) => keys.usageOf(bucket, timeoutMs),
     countKeys: (bucket, timeoutMs) => keys.countKeys(bucket, timeoutMs),

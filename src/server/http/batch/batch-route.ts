@@ -1,4 +1,5 @@
 import { Hono } from 'hono';
+import { invariant } from '../../../core/invariant.ts';
 import { quorumProblem } from '../../../core/quorum/quorum-spec.ts';
 import { withExactNumbers } from '../../../core/text/exact-json.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
@@ -39,7 +40,7 @@ import {
   withoutValues,
 } from './item-outcome.ts';
 
-/** Encoding the response to more items is long work. */
+/** Encoding the response to more items is long work. They are also worth sorting: a partition then has several. */
 const SMALL_BATCH_ITEMS = 128;
 
 interface Format {
@@ -220,8 +221,12 @@ function runAll(
     valueBytes += bytes;
     return outcome;
   };
+  const keys = items.map(({ key }) => key);
+  const order = keys.length > SMALL_BATCH_ITEMS ? runner.http.api.keys.servingOrder(runner.bucket, keys) : keys.keys();
   return new Promise((resolve) => {
-    for (const [index, item] of items.entries()) {
+    for (const index of order) {
+      const item = items[index];
+      invariant(item !== undefined, 'the order has the indexes of the items');
       runner.run(item, defaultMs, (outcome) => {
         outcomes[index] = fitted(outcome);
         if (--left === 0) resolve(outcomes);
