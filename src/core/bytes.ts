@@ -178,6 +178,8 @@ export class ByteWriter {
 export class ByteReader {
   readonly source: Buffer;
   position = 0;
+  /** That of the source. Asking for it takes a call of V8's runtime. */
+  private memory: ArrayBufferLike | undefined = undefined;
 
   constructor(source: Uint8Array) {
     this.source = bufferOf(source);
@@ -249,7 +251,8 @@ export class ByteReader {
     if (length > this.remaining) throw new DecodeError('truncated');
     const start = this.position;
     this.position += length;
-    return viewOf(this.source.buffer, this.source.byteOffset + start, length);
+    this.memory ??= this.source.buffer;
+    return viewOf(this.memory, this.source.byteOffset + start, length);
   }
 
   bytes(): Uint8Array {

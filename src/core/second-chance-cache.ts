@@ -24,7 +24,8 @@ export class SecondChanceCache<Key, Entry extends CacheEntry> {
   constructor(private readonly options: CacheOptions<Entry>) {}
 
   get(key: Key): Entry | undefined {
-    return this.entries.get(key);
+    // Even an empty map would compute the hash of a string.
+    return this.entries.size === 0 ? undefined : this.entries.get(key);
   }
 
   /** The key must not be in the cache. */

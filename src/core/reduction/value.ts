@@ -1,5 +1,6 @@
 import { compareDots } from '../causality/dot.ts';
 import type { Sibling, Siblings } from '../causality/sibling-list.ts';
+import { NO_SIBLINGS } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt, timestampMs } from '../causality/timestamp.ts';
 import type { Touch } from '../causality/touch.ts';
 import { isMarkPage } from '../causality/version-flags.ts';
@@ -9,6 +10,7 @@ import { areReceiptsInherited } from '../idempotency/receipts.ts';
 import { losersAmong } from '../races/rank.ts';
 import { hasAllLosers, winnerEndMs, winnerIn, winnerOf } from '../races/winners.ts';
 import { TIMEOUT_MS_MAX } from '../timeout.ts';
+import { isCollectable } from '../versions/encoded-version.ts';
 import { type ExpiryResult, type IsStable, LWW_FOREVER, type SiblingKind } from '../versions/kind.ts';
 import {
   encodeVersion,
@@ -58,6 +60,8 @@ function visible(siblings: Siblings, lwwUntil: Timestamp, nowMs: number): Siblin
 
 /** Only the last ordered sibling counts, so that a partition's hash does not depend on the bucket's setting. */
 function permanent(siblings: Siblings): Siblings {
+  // Hot path of every delete, and of every put with a TTL.
+  if (siblings.every(({ version }) => isCollectable(version))) return NO_SIBLINGS;
   const all = siblings.map(withHead).filter((one) => one.expiresMs === undefined && !one.isTombstone);
   const last = all
     .filter(({ isOrdered }) => isOrdered)

@@ -232,7 +232,7 @@ export class PartitionReplica implements ReplicaKeys {
     retained.onChanged(this.partition, key, changed.removed, after.siblings);
     this.content.changed(key, before, after, changed);
     if (this.damaged.size > 0) this.scan.markRepaired(key);
-    this.contexts.note(key, after);
+    if (before.context.length + after.context.length > 0) this.contexts.note(key, after);
     this.noteUndecided(key, after);
     for (const dot of added) this.dotLog.add(dot, key, !hasSibling(after, dot));
     observer?.onChanged(this.partition, key, before, after);

@@ -49,11 +49,18 @@ export class StoredContainers {
   /** Also adds `dots` to the clock. Siblings that stay must be the same objects in `before` and `after`. */
   replace(partition: Partition, key: ObjectKey, before: Container, after: Container, dots: readonly Dot[]): Sequence {
     const known = before.siblings.length < LONG_LIST ? undefined : this.cache.get(key);
+    const weight = weightOfSiblings(key, after.siblings);
     if (known?.container !== before || after.siblings.length < LONG_LIST)
-      return this.store.apply(partition, key, isEmptyContainer(after) ? undefined : encodeContainer(after), dots);
+      return this.store.apply(
+        partition,
+        key,
+        isEmptyContainer(after) ? undefined : encodeContainer(after),
+        dots,
+        weight,
+      );
     const ends = known.write(this.out, after);
     const bytes = this.out.view();
-    const revision = this.store.apply(partition, key, bytes, dots, weightOfSiblings(key, after.siblings));
+    const revision = this.store.apply(partition, key, bytes, dots, weight);
     // This overwrites the bytes of `known`, which leaves the cache.
     const buffer = copyInto(known.written?.buffer, bytes);
     this.addToCache(key, new EncodedContainer(after, buffer.subarray(0, bytes.length), ends, { revision, buffer }));

@@ -56,7 +56,7 @@ export class StoredContexts {
     return (this.keys?.size ?? 0) + this.unlisted + (this.sweep?.left ?? 0);
   }
 
-  /** Call it with each container that is stored or scanned. */
+  /** Call it with each container that is scanned, or that is stored while the key has or had a context. */
   note(key: ObjectKey, stored: Container): void {
     if (this.isSettled(stored)) this.keys?.delete(key);
     else if ((this.keys?.size ?? 0) < this.deps.dotLogs.slotsMax / USUAL_PARTITIONS)
