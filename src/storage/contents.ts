@@ -4,7 +4,7 @@ import { invariant } from '../core/invariant.ts';
 import { ASCENDING, type KeyOrder } from '../core/key-order.ts';
 import { NO_WEIGHT, type Weight, weightOf } from '../core/reduction/weight.ts';
 import { isTombstoneRecord } from '../core/versions/tombstone.ts';
-import type { OutlineScan, Sequence, StoredObject } from '../platform/contracts/ports.ts';
+import type { OutlineScan, Sequence, StoredKey, StoredObject } from '../platform/contracts/ports.ts';
 import { StoredCounts } from './bucket-counts.ts';
 import { CausalClocks } from './causal-clocks.ts';
 import { LostKeyFinder } from './keys/lost-keys.ts';
@@ -208,6 +208,10 @@ export class Contents {
    */
   private isWritten(partition: Partition, stateKey: Uint8Array): boolean {
     return this.written.has(partition, objectMark(stateKey));
+  }
+
+  preload(keys: readonly StoredKey[]): void {
+    this.rows.preload(keys.map(({ partition, key }) => this.rowKey.of(partition, key).hash));
   }
 
   prefetch(partition: Partition, key: ObjectKey, bodyBytes?: number): Promise<void> | undefined {

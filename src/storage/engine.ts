@@ -19,6 +19,7 @@ import {
   type Sequence,
   type SpaceClaim,
   type Store,
+  type StoredKey,
   type StoredObject,
   type StoreStats,
   type Timer,
@@ -67,6 +68,10 @@ export class StorageEngine implements Store, WatchedStore {
 
   read(partition: Partition, key: ObjectKey): Uint8Array | undefined {
     return this.contents.read(partition, key);
+  }
+
+  preload(keys: readonly StoredKey[]): void {
+    this.contents.preload(keys);
   }
 
   get isCold(): boolean {

@@ -4,7 +4,6 @@ import { memoized } from '../../src/core/memoized.ts';
 import { createNode, type Node } from '../../src/node/node.ts';
 import type { ClusterConfig } from '../../src/platform/config/cluster-config.ts';
 import type { Clock, PeerAddress, Store } from '../../src/platform/contracts/ports.ts';
-import { requestsOf } from '../../src/platform/rpc/batch-handler.ts';
 import { loadHashes } from '../../src/platform/system/hash.ts';
 import { tokenMacs } from '../../src/platform/system/token-mac.ts';
 import { openStore } from '../../src/storage/open-store.ts';
@@ -12,7 +11,7 @@ import { CALM, SimulatedNetwork } from '../simulator/world/simulated-network.ts'
 import { LABEL, NodeLife, simulatedClock, World } from '../simulator/world/world.ts';
 import { randomOf } from '../support/in-process-cluster.ts';
 import { MemoryLogDevice, type Settle } from '../support/memory-devices.ts';
-import { callIdOf, noticeMethod, requestOf } from '../support/messages.ts';
+import { callIdOf, noticeMethod, requestCount, requestOf } from '../support/messages.ts';
 import { MeteredTable } from './metered-table.ts';
 
 export interface Traffic {
@@ -270,7 +269,7 @@ export class MeteredCluster {
     const request = requestOf(frame);
     if (request === undefined) return this.closeCall(`${to} ${callIdOf(frame)}`);
     const isBatch = [...methods.values()].some(({ batch }) => batch?.id === request.method);
-    const content = { method: nameOf(request.method), messages: isBatch ? requestsOf(request.body).length : 1 };
+    const content = { method: nameOf(request.method), messages: isBatch ? requestCount(request) : 1 };
     this.openCalls.set(`${from} ${callIdOf(frame)}`, content);
     return content;
   }

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter, DecodeError } from '../../src/core/bytes.ts';
 import { type Container, dotsOf } from '../../src/core/causality/container.ts';
 import { actorOf, compareDots, type Dot, sameDot } from '../../src/core/causality/dot.ts';
-import { dotSetOf, union } from '../../src/core/causality/dot-set.ts';
+import { addDots, dotSetOf, union } from '../../src/core/causality/dot-set.ts';
 import { epoch, logIndex, memberNumber, objectKey, partition } from '../../src/core/ids.ts';
 import type { KeyAddress } from '../../src/replication/replica/messages/key-address.ts';
 import type { ReplicateRequest } from '../../src/replication/replica/writes/replicated-write.ts';
@@ -38,9 +38,44 @@ export const address: fc.Arbitrary<KeyAddress> = fc
   .map(({ version, place, bucket, key }) => ({
     ...{ epoch: epoch(version), partition: partition(place), key: objectKey(bucket, key) },
   }));
-export const replicate: fc.Arbitrary<ReplicateRequest> = fc
-  .record({ address, dots, container, isHintDelivery: fc.boolean(), writeBack: fc.boolean(), canWait: fc.boolean() })
+const flags = { isHintDelivery: fc.boolean(), writeBack: fc.boolean(), canWait: fc.boolean() };
+const target = fc.option(fc.integer({ min: 1, max: 9 }).map(memberNumber), { nil: undefined });
+const deltaClock = fc.option(dots.map(dotSetOf), { nil: undefined, freq: 2 });
+const write: fc.Arbitrary<ReplicateRequest> = fc
+  .record({ address, dots, container, target, deltaClock, ...flags })
   .map(({ address, ...rest }) => ({ ...address, ...rest }));
+
+/** Each write is unrelated to the one before it, or has the context of that with its own dots, or continues its run. */
+export const block: fc.Arbitrary<readonly ReplicateRequest[]> = fc
+  .array(fc.tuple(write, fc.constantFrom('unrelated', 'context', 'run'), fc.boolean()), { minLength: 1, maxLength: 5 })
+  .map((entries) => {
+    const writes: ReplicateRequest[] = [];
+    for (const [one, relation, namesSiblings] of entries) {
+      const previous = relation === 'unrelated' ? undefined : writes.at(-1);
+      const { siblings } = one.container;
+      const dots = namesSiblings ? siblings.map(({ dot }) => dot) : one.dots;
+      const context = previous === undefined ? one.container.context : addDots(previous.container.context, dots);
+      writes.push({
+        ...one,
+        ...(relation === 'run' && previous),
+        key: one.key,
+        dots,
+        container: { siblings, context },
+      });
+    }
+    return writes;
+  });
+
+/** The first writes of one actor to one key. */
+export function runOf(count: number): readonly ReplicateRequest[] {
+  const actor = actorOf(memberNumber(1), logIndex(1));
+  const absent = { target: undefined, deltaClock: undefined, isHintDelivery: false, writeBack: false, canWait: false };
+  return Array.from({ length: count }, (_, at) => {
+    const dot = { actor, counter: at + 1 };
+    const container = { siblings: [{ dot, version: Buffer.from('v') }], context: [{ actor, runs: [1, at + 1] }] };
+    return { ...SOME_KEY, ...absent, dots: [dot], container };
+  });
+}
 
 interface Form<T> {
   readonly value: fc.Arbitrary<T>;

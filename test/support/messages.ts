@@ -2,7 +2,9 @@
 
 import { unpack } from 'msgpackr';
 import { ByteReader, ByteWriter } from '../../src/core/bytes.ts';
+import { requestsOf } from '../../src/platform/rpc/batch-handler.ts';
 import { ENVELOPE, markedFormat } from '../../src/platform/rpc/envelope.ts';
+import { readBlock } from '../../src/replication/replica/messages/block.ts';
 import { METHOD } from './methods.ts';
 
 /** The method of a request; undefined for everything else. */
@@ -17,6 +19,11 @@ export function requestOf(message: Uint8Array): { readonly method: number; reado
   const method = reader.u8();
   reader.varint();
   return { method, body: new ByteReader(reader.rest()) };
+}
+
+/** The number of requests in the message of a batch method. Only for senders with the latest folder format. */
+export function requestCount({ method, body }: NonNullable<ReturnType<typeof requestOf>>): number {
+  return (method === METHOD.replicateAll || method === METHOD.hintAll ? readBlock(body) : requestsOf(body)).length;
 }
 
 /** The id that a request shares with its reply. */

@@ -193,8 +193,13 @@ export function versionOf({ siblings }: Pick<Container, 'siblings'>, dot: Dot): 
 
 /** Wire and disk form: the context and the number of siblings, then the dot and the version of each. */
 export function writeContainer(out: ByteWriter, container: Container): void {
-  writeHead(out, container);
-  for (const sibling of container.siblings) writeSibling(out, sibling);
+  writeDotSet(out, container.context);
+  writeSiblings(out, container.siblings);
+}
+
+export function writeSiblings(out: ByteWriter, siblings: Siblings): void {
+  out.varint(siblings.length);
+  for (const sibling of siblings) writeSibling(out, sibling);
 }
 
 export function writeHead(out: ByteWriter, { siblings, context }: Container): void {
@@ -210,11 +215,15 @@ export function writeSibling(out: ByteWriter, { dot, version }: Sibling): void {
 /** Versions are views into the source. Errors: DecodeError. */
 export function readContainer(source: ByteReader): Container {
   const context = readDotSet(source);
+  return { siblings: readSiblings(source), context };
+}
+
+export function readSiblings(source: ByteReader): Siblings {
   const count = source.count('siblings');
   // Nearly all containers have one sibling. An array literal allocates one slot; `push` would reserve 17.
   const siblings = count === 0 ? [] : [readSibling(source)];
   for (let i = 1; i < count; i++) siblings.push(readSibling(source, siblings[i - 1]));
-  return { siblings, context };
+  return siblings;
 }
 
 function readSibling(source: ByteReader, previous?: Sibling): Sibling {

@@ -205,6 +205,8 @@ export interface Store {
    * also if the disk has lost the object.
    */
   read(partition: Partition, key: ObjectKey): Uint8Array | undefined;
+  /** Lets the processor fetch the keys' places in memory all at once. It changes nothing but the time of their reads. */
+  preload(keys: readonly StoredKey[]): void;
   /** Whether reads have lately waited for the disk. Only then is a prefetch worth its cost. */
   readonly isCold: boolean;
   /**
@@ -392,6 +394,11 @@ export interface LoggedWrite {
   readonly key: ObjectKey;
   readonly dots: readonly Dot[];
   readonly isRemoval: boolean;
+}
+
+export interface StoredKey {
+  readonly partition: Partition;
+  readonly key: ObjectKey;
 }
 
 export interface StoredObject {

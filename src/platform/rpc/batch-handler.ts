@@ -1,6 +1,6 @@
 /**
- * Batched requests, several of one kind in a message: see `Method.batch`. Requests and replies are length-prefixed;
- * for a reply, 0 means that the request was rejected, otherwise it is the length plus 1.
+ * Batched requests, several of one kind in a message: see `Method.batch`. Requests are length-prefixed, unless they
+ * form a block. So are replies: 0 means that the request was rejected, otherwise it is the length plus 1.
  */
 
 import { ByteReader, ByteWriter } from '../../core/bytes.ts';
@@ -18,31 +18,38 @@ const REPLIED = 1;
  * Serves each request of a batch separately. One message has all replies, once the last is ready and all that they
  * stored is durable: the writes of one event-loop tick share a flush.
  */
-export function batchHandler(handler: RequestHandler, logger: Logger): RequestHandler {
-  return (message, batch) =>
-    new Promise((resolve, reject) => {
-      const requests = requestsOf(message);
-      const replies = new Array<Uint8Array | PeerError>(requests.length);
-      const flushes = new Set<Promise<void>>();
-      let open = requests.length;
-      const onReply = (index: number, reply: Uint8Array | PeerError): void => {
-        replies[index] = reply;
-        if (--open > 0) return;
-        const send = (): void => resolve(batch.reply(writeReplies(out.reset(), replies).view()));
-        if (flushes.size === 0) send();
-        else Promise.all(flushes).then(send).catch(reject);
-      };
-      const sender: ReplySender = {
-        // Most replies are empty, and an empty copy takes 180 bytes. The others go into Node's shared pool.
-        sendReply: ({ id }, body) => onReply(id, body.length === 0 ? body : Buffer.from(body)),
-        sendFailure: ({ id }, error) => onReply(id, error),
-      };
-      const { from, nonce, method, deadlineMs } = batch;
-      for (const [index, body] of requests.entries()) {
-        const request = new IncomingRequest(sender, from, nonce, index, method, deadlineMs, flushes);
-        runHandler(handler, request, body, logger, onDone);
-      }
+export function serveEach<Body>(
+  requests: readonly Body[],
+  batch: IncomingRequest,
+  handler: RequestHandler<Body>,
+  logger: Logger,
+): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const replies = new Array<Uint8Array | PeerError>(requests.length);
+    const flushes = new Set<Promise<void>>();
+    let open = requests.length;
+    const onReply = (index: number, reply: Uint8Array | PeerError): void => {
+      replies[index] = reply;
+      if (--open > 0) return;
+      const send = (): void => resolve(batch.reply(writeReplies(out.reset(), replies).view()));
+      if (flushes.size === 0) send();
+      else Promise.all(flushes).then(send).catch(reject);
+    };
+    const sender: ReplySender = {
+      // Most replies are empty, and an empty copy takes 180 bytes. The others go into Node's shared pool.
+      sendReply: ({ id }, body) => onReply(id, body.length === 0 ? body : Buffer.from(body)),
+      sendFailure: ({ id }, error) => onReply(id, error),
+    };
+    const { from, nonce, method, deadlineMs } = batch;
+    requests.forEach((body, index) => {
+      const request = new IncomingRequest(sender, from, nonce, index, method, deadlineMs, flushes);
+      runHandler(handler, request, body, logger, onDone);
     });
+  });
+}
+
+export function batchHandler(handler: RequestHandler, logger: Logger): RequestHandler {
+  return (message, batch) => serveEach(requestsOf(message), batch, handler, logger);
 }
 
 const out = new ByteWriter();

@@ -21,6 +21,7 @@ export class CallBatcher {
   private readonly batches = new Map<NodeId, Batch>();
   private readonly batchMethod: Method;
   private readonly sending = new EndOfStep(() => this.sendAll());
+  private readonly newBatch = (): Batch => new Batch(this.method.hasBlocks);
 
   constructor(
     private readonly calls: Pick<Calls, 'call'>,
@@ -41,7 +42,7 @@ export class CallBatcher {
   }
 
   /**
-   * As {@link call}, for `count` requests that are length-prefixed already, and stay together. `done` gets all their
+   * As {@link call}, for `count` requests that are in the form of a batch already, and stay together. `done` gets all their
    * replies, for `readReply`. `count` must be at least 2.
    */
   callAll(to: NodeId, bodies: Uint8Array, count: number, timeoutMs: number, done: CallDone): void {
@@ -51,7 +52,7 @@ export class CallBatcher {
   }
 
   private batchWithRoom(to: NodeId, body: Uint8Array, count: number, timeoutMs: number): Batch {
-    const batch = memoized(this.batches, to, newBatch);
+    const batch = memoized(this.batches, to, this.newBatch);
     if (!batch.fits(body, count, timeoutMs)) this.send(to, batch);
     this.sending.request();
     return batch;
@@ -87,8 +88,6 @@ interface Caller {
   readonly done: CallDone;
 }
 
-const newBatch = (): Batch => new Batch();
-
 class Batch {
   callers: Caller[] = [];
   count = 0;
@@ -96,15 +95,16 @@ class Batch {
   private firstBytes = 0;
   private readonly out = new ByteWriter();
 
+  constructor(private readonly isBlock: boolean) {}
+
   fits(body: Uint8Array, count: number, timeoutMs: number): boolean {
     if (this.count === 0) return true;
     const hasRoom = this.count + count <= REQUESTS_MAX && this.out.length + body.length <= BYTES_MAX;
     return hasRoom && areSimilarTimeouts(this.timeoutMs, timeoutMs);
   }
 
-  /** Several requests are length-prefixed already. */
   add(body: Uint8Array, count: number, timeoutMs: number, done: CallDone): void {
-    if (count === 1) this.out.bytes(body);
+    if (count === 1 && !this.isBlock) this.out.bytes(body);
     else this.out.raw(body);
     if (this.count === 0) this.firstBytes = body.length;
     this.callers.push({ count, done });

@@ -1,7 +1,7 @@
 import { ByteReader, ByteWriter, DecodeError } from '../../core/bytes.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts';
 import type { PeerLateness } from '../../core/hedging/peer-lateness.ts';
-import type { NodeId } from '../../core/ids.ts';
+import { epoch, type NodeId } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
 import type { PeerError } from '../contracts/errors.ts';
 import type { Clock, Logger, PeerRejection, Random, SendOutcome, Transport } from '../contracts/ports.ts';
@@ -28,6 +28,7 @@ import {
   runHandler,
   type ViewDeps,
 } from './incoming.ts';
+import { type KeyRequest, type KeyService, keyRequestsHandler } from './key-requests.ts';
 import type { Method } from './method.ts';
 import { PeerTimes } from './peer-times.ts';
 import { PendingCalls } from './pending-calls.ts';
@@ -61,6 +62,8 @@ export interface CallsOptions {
   readonly hlc?: MessageClock;
   /** Every message announces the format of its sender's data folder (rule upgrade-before-data). Default: none. */
   readonly folder?: UpgradableFolder;
+  /** Default: requests have the same form in all formats. */
+  readonly translator?: Translator;
   /** For methods with an epoch. Default: their requests never wait. */
   readonly views?: ViewDeps;
   /** For methods with a key. Default: their requests never wait. */
@@ -81,12 +84,23 @@ export interface MessageClock {
   observePeer(peer: NodeId, timestamp: Timestamp): void;
 }
 
+/** Gives requests the form that the previous release knows, while the folder of their sender has an earlier format. */
+export interface Translator {
+  concerns(method: Method, senderFormat: number): boolean;
+  /** The result is valid until the next call. */
+  outgoing(method: Method, body: Uint8Array): Uint8Array;
+  /** Errors: DecodeError. */
+  incoming(method: Method, body: ByteReader): ByteReader;
+}
+
 interface UpgradableFolder {
   readonly format: number;
   onPeerFormat(format: number): void;
 }
 
 const NO_FOLDER: UpgradableFolder = { format: 0, onPeerFormat() {} };
+const NO_VIEWS: ViewDeps = { currentEpoch: () => epoch(0), waitForEpoch: async () => {} };
+const NO_STORE: PrefetchDeps['store'] = { isCold: false, prefetch: () => undefined, preload() {} };
 const NO_HLC: MessageClock = { last: NO_TIMESTAMP, observePeer() {} };
 const METHODS = 256;
 const PENDING_MAX = 16_384;
@@ -141,11 +155,21 @@ export class Calls implements ReplySender {
 
   /** Registers the handler of a method's requests. It also serves each request of a batch. */
   serve(method: Method, handler: RequestHandler): void {
-    const { views, store, clock, logger } = this.options;
-    const inView = method.hasEpoch && views !== undefined ? awaitingEpoch(views, handler) : handler;
-    const whole = store ? awaitingKey({ store, clock, isStopped: () => this.isStopped }, method, inView) : inView;
+    const { waits } = this;
+    const whole = awaitingKey(waits, method, method.hasEpoch ? awaitingEpoch(waits.views, handler) : handler);
     this.requests.set(this.register(method), whole);
-    if (method.batch !== undefined) this.serve(method.batch, batchHandler(whole, logger));
+    if (method.batch !== undefined) this.serve(method.batch, batchHandler(whole, waits.logger));
+  }
+
+  /** As {@link Calls.serve}, for a method whose requests are decoded together. They wait for their keys and views. */
+  serveKeys<Request extends KeyRequest>(method: Method, service: KeyService<Request>): void {
+    for (const one of method.batch === undefined ? [method] : [method, method.batch])
+      this.requests.set(this.register(one), keyRequestsHandler(this.waits, one, service, one !== method));
+  }
+
+  private get waits() {
+    const { views = NO_VIEWS, store = NO_STORE, clock, logger } = this.options;
+    return { views, store, clock, logger, isStopped: () => this.isStopped };
   }
 
   /** Registers the handler of a method's notices. */
@@ -236,9 +260,11 @@ export class Calls implements ReplySender {
     if (timeoutMs <= 0) return 'timeout';
     if (this.pending.isFull(to)) return 'full';
     const id = this.nextId++;
-    const writer = this.writerFor(body);
+    const { translator } = this.options;
+    const sent = translator?.concerns(method, this.folder.format) ? translator.outgoing(method, body) : body;
+    const writer = this.writerFor(sent);
     if (method.hasDeadline) this.writeDeadline(writer, to, timeoutMs);
-    const message = writeRequest(writer, this.nonce, id, method.id, timeoutMs, body);
+    const message = writeRequest(writer, this.nonce, id, method.id, timeoutMs, sent);
     const outcome = this.transmit(to, method.id, message);
     if (outcome !== 'sent') return outcome === 'full' ? 'full' : 'unreachable';
     this.pending.add(to, id, timeoutMs, this.timed(to, method, done), method.isLong);
@@ -300,7 +326,7 @@ export class Calls implements ReplySender {
     }
     switch (kind) {
       case ENVELOPE.request:
-        return this.onRequest(from, reader, dueMs);
+        return this.onRequest(from, reader, dueMs, format ?? NO_FOLDER.format);
       case ENVELOPE.reply:
       case ENVELOPE.failure:
         return this.onReply(from, reader, kind);
@@ -311,7 +337,7 @@ export class Calls implements ReplySender {
     }
   }
 
-  private onRequest(from: NodeId, reader: ByteReader, dueMs: number): void {
+  private onRequest(from: NodeId, reader: ByteReader, dueMs: number, format: number): void {
     const nonce = reader.u32();
     const id = reader.varint();
     const method = reader.u8();
@@ -322,13 +348,14 @@ export class Calls implements ReplySender {
     }
     const deadlineMs = Math.min(this.options.clock.monotonicMs() + remainingMs, dueMs);
     const request = new IncomingRequest(this, from, nonce, id, method, deadlineMs);
-    const handler = this.requests.get(method);
-    if (handler === undefined) return request.fail({ code: 'not-supported', message: `method ${method} is unknown` });
-    const hasDeadline = this.methods.get(method)?.hasDeadline;
-    if (!runHandler(handler, request, reader, this.options.logger, hasDeadline ? this.servedWithDeadline : this.served))
-      return;
+    const [known, handler] = [this.methods.get(method), this.requests.get(method)];
+    if (known === undefined || handler === undefined)
+      return request.fail({ code: 'not-supported', message: `method ${method} is unknown` });
+    const { translator, logger } = this.options;
+    const body = translator?.concerns(known, format) ? translator.incoming(known, reader) : reader;
+    if (!runHandler(handler, request, body, logger, known.hasDeadline ? this.servedWithDeadline : this.served)) return;
     this.serving++;
-    if (hasDeadline) this.servingWithDeadline++;
+    if (known.hasDeadline) this.servingWithDeadline++;
   }
 
   private readonly served = (): void => {

@@ -6,7 +6,7 @@ import type { Clock, Logger, Store } from '../contracts/ports.ts';
 import type { Method } from './method.ts';
 
 /** `body` is valid during the call only: copy what is kept. If it throws or rejects, the caller gets a failure. */
-export type RequestHandler = (body: ByteReader, request: IncomingRequest) => void | Promise<void>;
+export type RequestHandler<Body = ByteReader> = (body: Body, request: IncomingRequest) => void | Promise<void>;
 
 export type NoticeHandler = (from: NodeId, body: ByteReader) => void;
 
@@ -71,10 +71,10 @@ export class IncomingRequest {
  * Returns whether the handler is still running; then `onDone` is called once it is done. A broken invariant propagates
  * as an exception or an unhandled rejection: either stops the process.
  */
-export function runHandler(
-  handler: RequestHandler,
+export function runHandler<Body>(
+  handler: RequestHandler<Body>,
   request: IncomingRequest,
-  body: ByteReader,
+  body: Body,
   logger: Logger,
   onDone: () => void,
 ): boolean {
@@ -118,33 +118,41 @@ const VIEW_WAIT_MS = 1000;
  * Serves requests about a partition, which begin with the sender's epoch. If the sender has a later view, this node may
  * not know yet that it owns the partition: instead of rejecting the request, it waits for the view.
  */
-export function awaitingEpoch(
-  { currentEpoch, onLaterEpoch, waitForEpoch }: ViewDeps,
-  handler: RequestHandler,
-): RequestHandler {
+export function awaitingEpoch(views: ViewDeps, handler: RequestHandler): RequestHandler {
   return (body, request) => {
-    const known = currentEpoch();
     const epoch = epochOf(body.peekVarint());
-    if (epoch <= known || known === 0) return handler(body, request);
-    onLaterEpoch?.(epoch);
+    if (!isLaterEpoch(views, epoch)) return handler(body, request);
     // The message's buffer is reused after this call.
     const message = Uint8Array.from(body.rest());
-    return serve();
-
-    async function serve(): Promise<void> {
-      try {
-        await handler(new ByteReader(message), request);
-      } catch (error) {
-        if (!(error instanceof StoreError) || error.code !== 'conflict' || request.hasReplied) throw error;
-        await waitForEpoch(epoch, VIEW_WAIT_MS);
-        await handler(new ByteReader(message), request);
-      }
-    }
+    return inLaterView(views, epoch, request, () => handler(new ByteReader(message), request));
   };
 }
 
+/** False while this node has no view. */
+export function isLaterEpoch({ currentEpoch }: ViewDeps, epoch: Epoch): boolean {
+  const known = currentEpoch();
+  return epoch > known && known > 0;
+}
+
+/** Serves a request at once. If this node's view rejects it, serves it again in the view of the sender. */
+export async function inLaterView(
+  { onLaterEpoch, waitForEpoch }: ViewDeps,
+  epoch: Epoch,
+  request: IncomingRequest,
+  serve: () => void | Promise<void>,
+): Promise<void> {
+  onLaterEpoch?.(epoch);
+  try {
+    await serve();
+  } catch (error) {
+    if (!(error instanceof StoreError) || error.code !== 'conflict' || request.hasReplied) throw error;
+    await waitForEpoch(epoch, VIEW_WAIT_MS);
+    await serve();
+  }
+}
+
 export interface PrefetchDeps {
-  readonly store: Pick<Store, 'isCold' | 'prefetch'>;
+  readonly store: Pick<Store, 'isCold' | 'prefetch' | 'preload'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly isStopped: () => boolean;
 }
@@ -153,11 +161,8 @@ export interface PrefetchDeps {
  * Serves a request once its key is in memory. Requests for other keys, and heartbeats, do not wait for it (rule
  * prefetch-keeps-order). The handler checks epoch and ownership, so that happens after the wait.
  */
-export function awaitingKey(
-  { store, clock, isStopped }: PrefetchDeps,
-  { keyOf, hasDeadline }: Method,
-  handler: RequestHandler,
-): RequestHandler {
+export function awaitingKey(deps: PrefetchDeps, method: Method, handler: RequestHandler): RequestHandler {
+  const [{ store }, { keyOf }] = [deps, method];
   if (keyOf === undefined) return handler;
   return (body, request) => {
     if (!store.isCold) return handler(body, request);
@@ -167,10 +172,20 @@ export function awaitingKey(
     if (prefetch === undefined) return handler(new ByteReader(message), request);
     // The message's buffer is reused after this call.
     const copy = Buffer.from(message);
-    return prefetch.then(() => {
-      if (isStopped() || (hasDeadline && clock.monotonicMs() >= request.deadlineMs))
-        throw new StoreError('not-ready', 'the key was not read from the disk in time', { outcome: 'not_applied' });
-      return handler(new ByteReader(copy), request);
-    });
+    return afterPrefetch(deps, method, prefetch, request, () => handler(new ByteReader(copy), request));
   };
+}
+
+export function afterPrefetch(
+  { clock, isStopped }: PrefetchDeps,
+  { hasDeadline }: Method,
+  prefetch: Promise<void>,
+  { deadlineMs }: IncomingRequest,
+  serve: () => void | Promise<void>,
+): Promise<void> {
+  return prefetch.then(() => {
+    if (isStopped() || (hasDeadline && clock.monotonicMs() >= deadlineMs))
+      throw new StoreError('not-ready', 'the key was not read from the disk in time', { outcome: 'not_applied' });
+    return serve();
+  });
 }

@@ -10,6 +10,8 @@ export interface Method {
   readonly id: number;
   /** Carries several requests of this method in one message: see `./call-batcher.ts`. */
   readonly batch: Method | undefined;
+  /** Its requests show where they end, so a batch needs no lengths. */
+  readonly hasBlocks: boolean;
   /** Requests begin with the sender's epoch, and a receiver with an earlier view may wait for it. */
   readonly hasEpoch: boolean;
   /** A request that arrives after its timeout is dropped, even if the receiver was paused (rule no-late-writes). */
@@ -25,13 +27,17 @@ export interface Method {
   readonly keyOf: ((body: ByteReader) => { readonly partition: Partition; readonly key: ObjectKey }) | undefined;
 }
 
-type MethodOptions = Partial<Pick<Method, 'hasEpoch' | 'hasDeadline' | 'isLong' | 'latencyOf' | 'keyOf'>> & {
+type MethodOptions = Partial<
+  Pick<Method, 'hasBlocks' | 'hasEpoch' | 'hasDeadline' | 'isLong' | 'latencyOf' | 'keyOf'>
+> & {
   readonly batchId?: number;
 };
 
 export function defineMethod(name: string, id: number, { batchId, ...options }: MethodOptions = {}): Method {
-  const { hasEpoch = false, hasDeadline = false, isLong = false, latencyOf, keyOf } = options;
+  const { hasBlocks = false, hasEpoch = false, hasDeadline = false, isLong = false, latencyOf, keyOf } = options;
   const batch =
-    batchId === undefined ? undefined : defineMethod(`${name}All`, batchId, { hasDeadline, isLong, latencyOf });
-  return { name, id, batch, hasEpoch, hasDeadline, isLong, latencyOf, keyOf };
+    batchId === undefined
+      ? undefined
+      : defineMethod(`${name}All`, batchId, { hasBlocks, hasDeadline, isLong, latencyOf });
+  return { name, id, batch, hasBlocks, hasEpoch, hasDeadline, isLong, latencyOf, keyOf };
 }

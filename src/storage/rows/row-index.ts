@@ -5,6 +5,8 @@ export type RowAddress = number;
 
 export const NO_ADDRESS: RowAddress = 0;
 const SLOTS_MIN = 16;
+/** Takes what is read only to be fetched. The compiler would omit a read whose result goes nowhere. */
+export const PRELOADED = new Int32Array(1);
 
 /**
  * The addresses of rows by the hashes of their keys. Several keys can have one hash.
@@ -25,6 +27,11 @@ export class RowIndex {
     for (let at = hash & mask; slots[at + 1] !== NO_ADDRESS; at = (at + 2) & mask)
       if (slots[at] === hash && left-- === 0) return (slots[at + 1] ?? NO_ADDRESS) >>> 0;
     return NO_ADDRESS;
+  }
+
+  /** Reads the first slot of a search, so that the processor fetches it. */
+  preload(hash: number): void {
+    PRELOADED[0] = this.slots[hash & this.mask] ?? 0;
   }
 
   add(hash: number, address: RowAddress): void {

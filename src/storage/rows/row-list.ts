@@ -87,6 +87,7 @@ export class RowList {
     const kept = [...this.runs];
     let last: Row[] = [];
     while (this.sorted < this.length) last.push(this.at(this.sorted++));
+    for (const row of last) row.preload();
     last.sort(compareRows);
     for (let run = kept.at(-1); run !== undefined && shouldMerge(run, last); run = kept.at(-1)) {
       kept.pop();

@@ -30,6 +30,16 @@ export class RowTable {
     }
   }
 
+  /** A lookup misses the processor's cache for its slot, and then for its row. Here, the misses of all keys overlap. */
+  preload(hashes: readonly number[]): void {
+    const { index } = this;
+    for (const hash of hashes) index.preload(hash);
+    for (const hash of hashes) {
+      const address = index.find(hash, 0);
+      if (address !== NO_ADDRESS) this.at(address).preload();
+    }
+  }
+
   at(address: RowAddress): Row {
     const slab = this.slabs[address >>> OFFSET_BITS];
     invariant(slab !== undefined, 'the slab of an address has not been dropped');

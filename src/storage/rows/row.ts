@@ -13,7 +13,7 @@ import type { Weight } from '../../core/reduction/weight.ts';
 import type { Sequence } from '../../platform/contracts/ports.ts';
 import type { Checksum32 } from '../devices.ts';
 import { CHECKSUM_BYTES, KEY_PREFIX_BYTES_MAX, withChecksum, writeKeyPrefix } from '../state/state-format.ts';
-import type { RowAddress } from './row-index.ts';
+import { PRELOADED, type RowAddress } from './row-index.ts';
 import type { RowKey } from './row-key.ts';
 
 /**
@@ -35,6 +35,9 @@ export const SLAB_BYTES_MAX = 1 << 16;
 export const INLINE_BYTES_MAX = SLAB_BYTES_MAX / 4;
 /** An address is the number of a slab, and then these bits for the row's offset in units of 8 bytes. */
 export const OFFSET_BITS = 13;
+
+const CACHE_LINE_BYTES = 64;
+const PRELOADED_BYTES = 4 * CACHE_LINE_BYTES;
 
 const SEQUENCE_AT = 0;
 const WEIGHT_AT = 8;
@@ -114,6 +117,13 @@ export class Row {
 
   get address(): RowAddress {
     return ((this.slab.number << OFFSET_BITS) | (this.at >> 3)) >>> 0;
+  }
+
+  /** Reads a byte of each cache line that a small row has, so that the processor fetches them. */
+  preload(): void {
+    const { view, used } = this.slab;
+    const end = Math.min(used, this.at + PRELOADED_BYTES);
+    for (let at = this.at; at < end; at += CACHE_LINE_BYTES) PRELOADED[0] = view.getUint8(at);
   }
 
   /** The offset of the slab's next row. */

@@ -16,8 +16,9 @@ import { StoreError } from '../../../src/platform/contracts/errors.ts';
 import type { CallOutcome } from '../../../src/platform/rpc/calls.ts';
 import { readRetirementRequest } from '../../../src/replication/recovery/retirements.ts';
 import { HINTS } from '../../../src/replication/replica/hints/hint-format.ts';
-import { KEEP_HINT, writeHintRequest } from '../../../src/replication/replica/hints/hint-messages.ts';
-import { REPLICATE, writeReplicateRequest } from '../../../src/replication/replica/messages/replicate.ts';
+import { KEEP_HINT } from '../../../src/replication/replica/hints/hint-messages.ts';
+import { writeBlock } from '../../../src/replication/replica/messages/block.ts';
+import { REPLICATE } from '../../../src/replication/replica/messages/replicate.ts';
 import { containerOf } from '../../support/causality.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isRaft, requestMethod, requestOf } from '../../support/messages.ts';
@@ -74,7 +75,7 @@ function bring(to: string, from: string, key: string, dot: Dot): Promise<CallOut
   const container = containerOf([dot], cluster.store(to).causalClock(place));
   const message = { epoch, partition: place, key: objectKey('b', key), dots: [dot], container };
   const out = new ByteWriter();
-  writeReplicateRequest(out, message);
+  writeBlock(out, [message]);
   return cluster.settle(cluster.node(from).calls.request(nodeId(to), REPLICATE, out.copy(), 1000));
 }
 
@@ -213,7 +214,7 @@ describe('a late write of a previous incarnation that was sent to a fallback', (
   function leave(at: Partition, key: string, dot: Dot): Promise<CallOutcome> {
     const address = { epoch: state('n1').epoch, partition: at, key: objectKey('b', key) };
     const out = new ByteWriter();
-    writeHintRequest(out, { target: memberNumber(3), ...address, dots: [dot], container: containerOf([dot]) });
+    writeBlock(out, [{ target: memberNumber(3), ...address, dots: [dot], container: containerOf([dot]) }]);
     return cluster.settle(cluster.node('n1').calls.request(nodeId(fallback), KEEP_HINT, out.copy(), 1000));
   }
 

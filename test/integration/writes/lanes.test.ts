@@ -1,11 +1,10 @@
 /** Writes that begin together share a machine. Each must still fare as it would alone. */
 
 import { beforeEach, describe, expect, it } from 'vitest';
-import { requestsOf } from '../../../src/platform/rpc/batch-handler.ts';
 import type { WriteRequest, WriteResult } from '../../../src/replication/coordinator/api.ts';
 import { increment } from '../../support/crdts.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
-import { requestMethod, requestOf } from '../../support/messages.ts';
+import { requestCount, requestMethod, requestOf } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';
 import { errorOf, get, put, remove, valuesOf } from '../../support/requests.ts';
 
@@ -32,7 +31,7 @@ function countWrites(single: number, batch: number): number[] {
   cluster.loses = (_, __, message) => {
     const request = requestOf(message);
     if (request?.method === single) counts.push(1);
-    if (request?.method === batch) counts.push(requestsOf(request.body).length);
+    if (request?.method === batch) counts.push(requestCount(request));
     return false;
   };
   return counts;

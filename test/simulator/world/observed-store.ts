@@ -72,6 +72,10 @@ export class ObservedStore implements Store {
     private readonly disk: Pick<SimulatedDisk, 'withoutReadErrors'>,
   ) {}
 
+  preload(...keys: Parameters<Store['preload']>): void {
+    this.inner.preload(...keys);
+  }
+
   get isCold(): boolean {
     return this.inner.isCold;
   }

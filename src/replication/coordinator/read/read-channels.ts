@@ -12,8 +12,8 @@ import type { Sequence } from '../../../platform/contracts/ports.ts';
 import type { CallDone } from '../../../platform/rpc/calls.ts';
 import type { ReadRepairs } from '../../repair/read-repair/read-repairs.ts';
 import { READ_HINT, readHintReply } from '../../replica/hints/hint-messages.ts';
+import { writeBlock } from '../../replica/messages/block.ts';
 import { READ_KEY, readReadReply, writeReadRequest } from '../../replica/messages/read.ts';
-import { writeReplicateRequest } from '../../replica/messages/replicate.ts';
 import type { CoordinatorDeps } from '../coordinator-deps.ts';
 import type { Channel, Channels, LocalChannel, LocalListener } from '../driver/channel.ts';
 import { isOwner } from '../routing/request-plan.ts';
@@ -137,7 +137,7 @@ function writeBackChannel(repairs: ReadRepairs): Channel<WriteBackMessage, ReadR
     hedge: new HedgeDelay(WRITES),
     local: ({ update }, _, listener) =>
       repairs.writeBackLocally(update, (error) => (error === undefined ? listener.done(ACK) : listener.failed(error))),
-    encode: (out, { update }) => writeReplicateRequest(out, update),
+    encode: (out, { update }) => writeBlock(out, [update]),
     call: (to, body, timeoutMs, done) => repairs.writeBackTo(to, body, timeoutMs, done),
     decode: () => ACK,
   };

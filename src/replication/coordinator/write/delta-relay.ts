@@ -3,7 +3,7 @@ import { addDots, type DotSet, EMPTY_DOTS, subtract, union } from '../../../core
 import type { HintedWrites } from '../../../core/causality/hinted-writes.ts';
 import type { NodeId } from '../../../core/ids.ts';
 import type { Replicas } from '../../replica/replicas.ts';
-import type { HintRequest, ReplicateRequest } from '../../replica/writes/replicated-write.ts';
+import type { ReplicateRequest } from '../../replica/writes/replicated-write.ts';
 
 const RECEIVERS_MAX = 1024;
 
@@ -23,11 +23,11 @@ export class DeltaRelay {
   /** The lacking deltas, with that of the message. Undefined if the node needs the whole value, as after one attempt. */
   deltasFor(
     node: NodeId,
-    request: ReplicateRequest | HintRequest,
+    request: ReplicateRequest,
     isCatchUp: boolean,
     lacking: DotSet | undefined,
   ): HintedWrites | undefined {
-    const name = `${node} ${'target' in request ? request.target : ''} ${request.key}`;
+    const name = `${node} ${request.target} ${request.key}`;
     const sent = this.sent.get(name) ?? EMPTY_DOTS;
     this.sent.delete(name);
     if (isCatchUp || lacking === undefined) return undefined;

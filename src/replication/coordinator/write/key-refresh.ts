@@ -63,6 +63,7 @@ export function storeLane<Write extends PlacedWrite>(
 ): void {
   let step: LocalStep | undefined;
   const isAlone = writes.length === 1;
+  if (!isAlone) deps.store.preload(writes.map(({ write }) => write));
   for (const one of writes) {
     let reply: StoreReply | RefreshReason | typeof SEND_ALONE;
     try {

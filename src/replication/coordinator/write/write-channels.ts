@@ -11,10 +11,11 @@ import { InvariantViolation, invariant } from '../../../core/invariant.ts';
 import { messageOf, StoreError } from '../../../platform/contracts/errors.ts';
 import { type CallBatcher, nextOutcome } from '../../../platform/rpc/call-batcher.ts';
 import { mayBeDeleted } from '../../replica/deleted-buckets.ts';
-import { readBehindReply, writeHintRequest } from '../../replica/hints/hint-messages.ts';
+import { readBehindReply } from '../../replica/hints/hint-messages.ts';
 import type { MissedWrite } from '../../replica/hints/hint-store.ts';
+import { writeBlock } from '../../replica/messages/block.ts';
 import { type SummaryRequest, writeSummaryRequest } from '../../replica/messages/key-summaries.ts';
-import { readLackingWrites, writeReplicateRequest } from '../../replica/messages/replicate.ts';
+import { readLackingWrites } from '../../replica/messages/replicate.ts';
 import type { Channel, LocalChannel } from '../driver/channel.ts';
 import { failureOfCall, failureOfError } from '../driver/exchange.ts';
 import { ByPlace, firstOf, type Placed } from './by-place.ts';
@@ -24,6 +25,7 @@ import { purposeOf } from './read-before-write.ts';
 import type { StoreDeps } from './store-here.ts';
 import { readStoreReply, writeStoreRequest } from './store-message.ts';
 import type {
+  CopyMessage,
   StoredWrite,
   StoreMessage,
   SummaryMessage,
@@ -64,33 +66,47 @@ function isBulk(message: WriteMessage): boolean {
   return message.isBatched || (change.kind === 'put' && change.value.length > BULK_BYTES);
 }
 
-/** How one write of a message is sent, and how the reply for it is read. */
-interface EntryCodec<Message extends WriteMessage> {
-  encode(out: ByteWriter, entry: Message['entries'][number], message: Message): void;
-  decode(body: ByteReader, entry: Message['entries'][number], message: Message, from: NodeId): WriteReply;
+type EntryOf<Message extends WriteMessage> = Message['entries'][number];
+
+interface Codec<Message extends WriteMessage> {
+  encode(out: ByteWriter, message: Message): void;
+  /** Reads the reply for one write of the message. */
+  decode(body: ByteReader, entry: EntryOf<Message>, message: Message, from: NodeId): WriteReply;
+}
+
+/** Encodes a message as one request for each write. */
+function oneByOne<Message extends WriteMessage>(
+  write: (out: ByteWriter, entry: EntryOf<Message>, message: Message) => void,
+): Codec<Message>['encode'] {
+  return (out, message) => {
+    const { entries } = message;
+    if (entries.length === 1) return write(out, firstOf<EntryOf<Message>>(entries), message);
+    for (const entry of entries) {
+      const start = out.beginBytes();
+      write(out, entry, message);
+      out.endBytes(start);
+    }
+  };
+}
+
+function asBlock(out: ByteWriter, { entries }: CopyMessage): void {
+  const writes = entries.map(({ request }) => request);
+  writeBlock(out, writes);
 }
 
 /** A lane's message is a batch of requests, and that of a single write is an ordinary one. */
 function remote<Message extends WriteMessage>(
   batcher: CallBatcher,
-  codec: EntryCodec<Message>,
+  codec: Codec<Message>,
 ): Pick<Channel<Message, WriteReplies>, 'encode' | 'call' | 'decode'> {
   return {
-    encode(out, message) {
-      const { entries } = message;
-      if (entries.length === 1) return codec.encode(out, firstOf<Message['entries'][number]>(entries), message);
-      for (const entry of entries) {
-        const start = out.beginBytes();
-        codec.encode(out, entry, message);
-        out.endBytes(start);
-      }
-    },
+    encode: codec.encode,
     call(to, body, timeoutMs, done, { entries: { length } }) {
       if (length === 1) batcher.call(to, body, timeoutMs, done);
       else batcher.callAll(to, body, length, timeoutMs, done);
     },
     decode: (body, message, from) =>
-      ByPlace.of<Message['entries'][number], WriteReply>(message.entries, (entry) => {
+      ByPlace.of<EntryOf<Message>, WriteReply>(message.entries, (entry) => {
         if (message.entries.length === 1) return codec.decode(body, entry, message, from);
         const outcome = nextOutcome(body);
         if (outcome.kind !== 'reply') return { kind: 'failed', failure: failureOfCall(outcome) };
@@ -112,7 +128,7 @@ function failedWith(error: unknown): WriteReply {
 
 const acknowledged = (entries: readonly Placed[]): WriteReplies => ByPlace.of(entries, () => ACK);
 
-const summaryChannel = ({ summaries, batched }: StoreDeps): ChannelOf<'summary'> => ({
+const summaryChannel = ({ summaries, batched, store }: StoreDeps): ChannelOf<'summary'> => ({
   hedge: new HedgeDelay(WRITES),
   local({ entries, ofHints }, _, listener) {
     const replyFor = (entry: SummaryReader): WriteReply => {
@@ -122,10 +138,11 @@ const summaryChannel = ({ summaries, batched }: StoreDeps): ChannelOf<'summary'>
         return failedWith(error);
       }
     };
+    if (entries.length > 1) store.preload(entries.map(({ task }) => task.write));
     listener.done(ByPlace.of(entries, replyFor));
   },
   ...remote<SummaryMessage>(batched.summary, {
-    encode: (out, entry, { ofHints }) => writeSummaryRequest(out, summaryRequestOf(entry, ofHints)),
+    encode: oneByOne((out, entry, { ofHints }) => writeSummaryRequest(out, summaryRequestOf(entry, ofHints))),
     decode: (body) => ({ kind: 'summary', summary: readSummary(body) }),
   }),
 });
@@ -138,7 +155,7 @@ function summaryRequestOf({ task: { write, firstSentMs } }: SummaryReader, ofHin
 function storeChannel(deps: RefreshDeps, channels: WriteChannels): ChannelOf<'store'> {
   const { store: batcher } = deps.batched;
   const { encode, call, decode } = remote<StoreMessage>(batcher, {
-    encode: (out, { write }, { mode }) => writeStoreRequest(out, { write, mode }),
+    encode: oneByOne((out, { write }, { mode }) => writeStoreRequest(out, { write, mode })),
     decode: (body, _, { view }) => readStoreReply(body, view),
   });
   return {
@@ -167,7 +184,7 @@ const replicateChannel = (deps: StoreDeps, relay: DeltaRelay): ChannelOf<'replic
     for (const _ of entries) deps.latencies.record('writes', from, tookMs, nowMs);
   },
   ...remote<MessageOf<'replicate'>>(deps.batched.replicate, {
-    encode: (out, { request }) => writeReplicateRequest(out, request),
+    encode: asBlock,
     decode(body, { request }, { isCatchUp }, from) {
       if (body.remaining === 0) return ACK;
       // An owner that got a delta names all writes of the partition that it lacks.
@@ -181,7 +198,7 @@ const replicateChannel = (deps: StoreDeps, relay: DeltaRelay): ChannelOf<'replic
 const hintChannel = (deps: StoreDeps, relay: DeltaRelay): ChannelOf<'hint'> => ({
   local: notToSelf,
   ...remote<MessageOf<'hint'>>(deps.batched.hint, {
-    encode: (out, { request }) => writeHintRequest(out, request),
+    encode: asBlock,
     decode(body, { request }, { isCatchUp }, from) {
       if (body.remaining === 0) return ACK;
       return { kind: 'behind', deltas: relay.deltasFor(from, request, isCatchUp, readBehindReply(body)) };

@@ -5,7 +5,8 @@ import { tryStore } from '../../../platform/contracts/errors.ts';
 import type { Timer } from '../../../platform/contracts/ports.ts';
 import { CallBatcher } from '../../../platform/rpc/call-batcher.ts';
 import type { ServingState } from '../../membership/serving-state.ts';
-import { REPLICATE, writeReplicateRequest } from '../../replica/messages/replicate.ts';
+import { writeBlock } from '../../replica/messages/block.ts';
+import { REPLICATE } from '../../replica/messages/replicate.ts';
 import type { RepairDeps } from '../repair-deps.ts';
 
 interface DeletePushDeps extends RepairDeps<'self' | 'clock' | 'calls' | 'replicas' | 'detector' | 'currentView'> {
@@ -64,7 +65,7 @@ export class DeletePush {
     const container = fill(replica.container(key), replica.causalClock);
     const dots = versionBytes(container.siblings) > OBJECT_BYTES_MAX ? [] : replica.unsentDeletes.take(key);
     if (dots.length === 0) return;
-    writeReplicateRequest(this.out.reset(), { epoch: view.epoch, partition, key, dots, container });
+    writeBlock(this.out.reset(), [{ epoch: view.epoch, partition, key, dots, container }]);
     const peers = owners.filter((id) => id !== self && detector.isUp(id, clock.monotonicMs()));
     for (const peer of peers) this.batcher.call(peer, this.out.view(), TIMEOUT_MS, () => {});
   }

@@ -14,7 +14,7 @@ import { StoreError } from '../../../platform/contracts/errors.ts';
 import { Calls } from '../../../platform/rpc/calls.ts';
 import { MembershipView } from '../../membership/membership-view.ts';
 import { HintStore } from '../../replica/hints/hint-store.ts';
-import { REPLICATE, replicateHandler, writeIngester } from '../../replica/messages/replicate.ts';
+import { REPLICATE, replicateService, writeIngester } from '../../replica/messages/replicate.ts';
 import { Replicas } from '../../replica/replicas.ts';
 import { deliverHint } from './hinted-handoff.ts';
 
@@ -79,11 +79,14 @@ async function nodeOf(self: NodeId, network: MemoryNetwork, view: MembershipView
   const transport = network.transport(self);
   transport.setPeers(peersInMemory(...names.filter((id) => id !== self)));
   const ingest = writeIngester({ replicas, store, admit: () => {} });
-  const replicate = replicateHandler(ingest, replicas);
+  const replicate = replicateService(ingest, replicas);
   const calls = new Calls({ transport, clock, random: seededRandom(1), logger: memoryLogger(), pendingMax: 10 });
-  calls.serve(REPLICATE, (...message) => {
-    if (rejects()) throw new StoreError('overloaded', 'not now');
-    return replicate(...message);
+  calls.serveKeys(REPLICATE, {
+    ...replicate,
+    serve(write, request) {
+      if (rejects()) throw new StoreError('overloaded', 'not now');
+      return replicate.serve(write, request);
+    },
   });
   await calls.start();
   return { self, store, calls, ingest };

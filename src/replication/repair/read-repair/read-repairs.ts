@@ -58,7 +58,7 @@ export class ReadRepairs {
     replicateLocally(this.deps, update, done);
   }
 
-  /** Repairs another owner before the response (rule monotonic-reads). `update` is an encoded `ReplicateRequest`. */
+  /** Repairs another owner before the response (rule monotonic-reads). `update` is a block. */
   writeBackTo(owner: NodeId, update: Uint8Array, timeoutMs: number, done: CallDone): void {
     this.counts.writtenBack++;
     this.deps.calls.call(owner, REPLICATE, update, timeoutMs, done);

@@ -1,16 +1,17 @@
 import fc from 'fast-check';
-import { container, dots, isSound, replicate } from '../../../../test/support/message-forms.ts';
+import { expect, it } from 'vitest';
+import { container, dots, encoded, isSound, runOf } from '../../../../test/support/message-forms.ts';
+import { ByteReader, DecodeError } from '../../../core/bytes.ts';
 import { dotSetOf } from '../../../core/causality/dot-set.ts';
 import { hintedWrites } from '../../../core/causality/hinted-writes.ts';
-import { memberNumber } from '../../../core/ids.ts';
-import type { HintRequest } from '../writes/replicated-write.ts';
-import { readHintReply, readHintRequest, writeHintReply, writeHintRequest } from './hint-messages.ts';
+import { writeBlock } from '../messages/block.ts';
+import { readHintReply, readHints, writeHintReply } from './hint-messages.ts';
 
-const hint: fc.Arbitrary<HintRequest> = fc
-  .record({ replicate, target: fc.integer({ min: 1, max: 9 }) })
-  .map(({ replicate, target }) => ({ ...replicate, target: memberNumber(target) }));
+it('rejects a hint that names no owner', () => {
+  const block = encoded({ write: writeBlock }, runOf(1));
+  expect(() => readHints(new ByteReader(block))).toThrow(new DecodeError('a hint without its owner'));
+});
 
-isSound('a hint', { value: hint, write: writeHintRequest, read: readHintRequest });
 isSound('an answer about hints', {
   value: fc.option(
     fc.record({ container, dots: dots.map(dotSetOf) }).map((hint) => hintedWrites(hint.container, hint.dots)),

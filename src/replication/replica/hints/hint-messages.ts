@@ -1,25 +1,20 @@
 /** The messages that a fallback gets in a sloppy quorum. */
 
-import { type ByteReader, ByteWriter } from '../../../core/bytes.ts';
+import { type ByteReader, ByteWriter, DecodeError } from '../../../core/bytes.ts';
 import { type DotSet, EMPTY_DOTS, runCount, subtract } from '../../../core/causality/dot-set.ts';
 import { type HintedWrites, readHinted, writeHinted } from '../../../core/causality/hinted-writes.ts';
-import { memberNumber } from '../../../core/ids.ts';
 import type { RequestHandler } from '../../../platform/rpc/incoming.ts';
+import type { KeyService } from '../../../platform/rpc/key-requests.ts';
 import { defineMethod } from '../../../platform/rpc/method.ts';
+import { readBlock } from '../messages/block.ts';
 import { readReadRequest } from '../messages/read.ts';
-import {
-  ACK,
-  lackingWritesReply,
-  readLackingWrites,
-  readReplicateRequest,
-  writeReplicateRequest,
-} from '../messages/replicate.ts';
+import { ACK, lackingWritesReply, readLackingWrites } from '../messages/replicate.ts';
 import type { Admit } from '../preconditions.ts';
-import type { HintRequest } from '../writes/replicated-write.ts';
+import type { HintRequest, ReplicateRequest } from '../writes/replicated-write.ts';
 import type { Fallback, FallbackDeps } from './fallback.ts';
 
-/** Makes a fallback keep a write for an unreachable owner. Request and reply extend those of `REPLICATE`. */
-export const KEEP_HINT = defineMethod('hint', 16, { batchId: 9, hasEpoch: true });
+/** Makes a fallback keep the writes of a block for an unreachable owner. Its replies extend those of `REPLICATE`. */
+export const KEEP_HINT = defineMethod('hint', 16, { batchId: 9, hasBlocks: true });
 /** Asks a fallback, or for a repair any member, for what its hints hold of a key. The request is that of `READ_KEY`. */
 export const READ_HINT = defineMethod('readHint', 17, { hasEpoch: true });
 
@@ -31,16 +26,24 @@ export interface HintHandlerDeps extends FallbackDeps {
   readonly admit: Admit;
 }
 
-export function hintHandler({ fallback, hints, store, admit, replicas }: HintHandlerDeps): RequestHandler {
-  return (body, request) => {
-    const hint = readHintRequest(body);
+export function hintService({ fallback, hints, store, admit, replicas }: HintHandlerDeps): KeyService<HintRequest> {
+  const serve: RequestHandler<HintRequest> = (hint, request) => {
     admit('hint', hint);
     const sequence = fallback.storeHint(hint);
     if (sequence === undefined) return request.reply(behindReply(hint, hints.extensibleContext(hint.target, hint.key)));
     const flush = sequence === 0 ? undefined : store.durable(sequence, replicas.ownership.durability(hint.epoch));
     return request.replyAfter(flush, ACK);
   };
+  return { read: readHints, serve, readsKeys: false };
 }
+
+export function readHints(source: ByteReader): readonly HintRequest[] {
+  const writes = readBlock(source);
+  if (writes.every(isHintRequest)) return writes;
+  throw new DecodeError('a hint without its owner');
+}
+
+const isHintRequest = (write: ReplicateRequest): write is HintRequest => write.target !== undefined;
 
 function behindReply({ deltaClock = EMPTY_DOTS }: HintRequest, seen: DotSet | undefined): Uint8Array {
   const lacking = seen === undefined ? EMPTY_DOTS : subtract(deltaClock, seen);
@@ -66,17 +69,6 @@ export function readHintHandler({ hints, store, admit, replicas }: HintHandlerDe
     writeHintReply(out.reset(), hint);
     request.reply(out.view());
   };
-}
-
-export function writeHintRequest(out: ByteWriter, request: HintRequest): void {
-  // The epoch is sent twice, because the receiver reads it from the start of a message, before any handler runs.
-  writeReplicateRequest(out.varint(request.epoch).varint(request.target), request);
-}
-
-export function readHintRequest(source: ByteReader): HintRequest {
-  source.varint();
-  const target = memberNumber(source.varint());
-  return { ...readReplicateRequest(source), target };
 }
 
 const REPLIED_RUNS_MAX = 64;

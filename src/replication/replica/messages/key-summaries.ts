@@ -15,6 +15,7 @@ import type { EncodedReceipt } from '../../../core/versions/receipt.ts';
 import { crdtEntriesIn, statsOf, valuesIn } from '../../../core/versions/sibling-stats.ts';
 import type { Clock } from '../../../platform/contracts/ports.ts';
 import type { RequestHandler } from '../../../platform/rpc/incoming.ts';
+import type { KeyService } from '../../../platform/rpc/key-requests.ts';
 import { defineMethod } from '../../../platform/rpc/method.ts';
 import type { PeerClocks } from '../../membership/failure-detection/peer-clocks.ts';
 import { SKEW_MS_MAX } from '../../membership/failure-detection/peer-clocks.ts';
@@ -28,12 +29,7 @@ import { type KeyAddress, readAddress, writeAddress } from './key-address.ts';
 import { whenReadable } from './read.ts';
 
 /** The read before a write: asks for all that a node knows of a key, except its values. */
-export const READ_SUMMARY = defineMethod('summary', 36, {
-  batchId: 37,
-  hasEpoch: true,
-  latencyOf: 'reads',
-  keyOf: readAddress,
-});
+export const READ_SUMMARY = defineMethod('summary', 36, { batchId: 37, latencyOf: 'reads' });
 
 /** The index of a purpose is its number in a request. Only the removal of a whole field can affect a counter. */
 const PURPOSES = ['put', 'delete', 'operate', 'remove field'] as const;
@@ -146,16 +142,20 @@ export interface SummaryHandlerDeps {
 }
 
 /** A node that has just started waits until it may read, since a partial summary would leave the write unchecked. */
-export function summaryHandler({ summaries, servingState, clock }: SummaryHandlerDeps): RequestHandler {
+export function summaryService({ summaries, servingState, clock }: SummaryHandlerDeps): KeyService<SummaryRequest> {
   const out = new ByteWriter();
-  return (body, request) => {
-    const asked = readSummaryRequest(body);
-    const reply = (): void => {
-      writeSummary(out.reset(), summaries.of(asked), isOperation(asked.purpose));
-      request.reply(out.view());
-    };
-    if (servingState.mayRead || asked.ofHints || servingState.isCatchingUp(asked.partition)) return reply();
-    return whenReadable({ servingState, clock }, asked.partition, request, reply);
+  const reply: RequestHandler<SummaryRequest> = (asked, request) => {
+    writeSummary(out.reset(), summaries.of(asked), isOperation(asked.purpose));
+    request.reply(out.view());
+  };
+  return {
+    read: readSummaryRequests,
+    readsKeys: true,
+    serve(asked, request) {
+      const { ofHints, partition } = asked;
+      if (servingState.mayRead || ofHints || servingState.isCatchingUp(partition)) return reply(asked, request);
+      return whenReadable({ servingState, clock }, partition, request, () => reply(asked, request));
+    },
   };
 }
 
@@ -165,13 +165,21 @@ export function writeSummaryRequest(out: ByteWriter, request: SummaryRequest): v
   if (request.firstSentMs !== undefined) out.varint(request.firstSentMs);
 }
 
-function readSummaryRequest(source: ByteReader): SummaryRequest {
+function readSummaryRequests(source: ByteReader, isBatch: boolean): readonly SummaryRequest[] {
+  const requests: SummaryRequest[] = [];
+  do requests.push(readSummaryRequest(source, isBatch ? source.varint() : source.remaining));
+  while (source.remaining > 0);
+  return requests;
+}
+
+function readSummaryRequest(source: ByteReader, length: number): SummaryRequest {
+  const end = source.position + length;
   const { epoch, partition, key } = readAddress(source);
   const code = source.u8();
   const purpose = PURPOSES[code >> 1];
   if (purpose === undefined) throw new DecodeError('a summary for an unknown purpose');
   const name = source.string() || undefined;
-  const firstSentMs = source.remaining === 0 ? undefined : source.varint();
-  source.end();
+  const firstSentMs = source.position < end ? source.varint() : undefined;
+  if (source.position !== end) throw new DecodeError('a request of another length');
   return { epoch, partition, key, purpose, name, firstSentMs, ofHints: code % 2 === 1 };
 }

@@ -1,6 +1,4 @@
-import { type ByteReader, ByteWriter, DecodeError } from '../../../core/bytes.ts';
-import { readContainer, writeContainer } from '../../../core/causality/container.ts';
-import { type Dot, readDot, writeDot } from '../../../core/causality/dot.ts';
+import { type ByteReader, ByteWriter } from '../../../core/bytes.ts';
 import { type DotSet, EMPTY_DOTS, readDotSet, subtract, union, writeDotSet } from '../../../core/causality/dot-set.ts';
 import { MissingVersions } from '../../../core/causality/partial-container.ts';
 import type { NodeId } from '../../../core/ids.ts';
@@ -8,21 +6,17 @@ import { messageOf, StoreError } from '../../../platform/contracts/errors.ts';
 import type { Store } from '../../../platform/contracts/ports.ts';
 import type { Calls } from '../../../platform/rpc/calls.ts';
 import type { RequestHandler } from '../../../platform/rpc/incoming.ts';
+import type { KeyService } from '../../../platform/rpc/key-requests.ts';
 import { defineMethod } from '../../../platform/rpc/method.ts';
 import { declined } from '../../../platform/rpc/transport/rejection.ts';
 import { storeErrorOf } from '../partition/record-errors.ts';
 import type { Admit } from '../preconditions.ts';
 import type { Replicas } from '../replicas.ts';
 import type { ReplicateRequest } from '../writes/replicated-write.ts';
-import { readAddress, writeAddress } from './key-address.ts';
+import { readBlock, writeBlock } from './block.ts';
 
-/** Makes an owner merge a write: from its coordinator, a read repair or a hint. */
-export const REPLICATE = defineMethod('replicate', 5, {
-  batchId: 7,
-  hasEpoch: true,
-  latencyOf: 'writes',
-  keyOf: readAddress,
-});
+/** Makes an owner merge the writes of a block: from their coordinator, a read repair or a hint. */
+export const REPLICATE = defineMethod('replicate', 5, { batchId: 7, hasBlocks: true, latencyOf: 'writes' });
 
 /** The reply to a replicate request once the write is durable. */
 export const ACK: Uint8Array = new Uint8Array(0);
@@ -68,11 +62,10 @@ export function writeIngester({ replicas, store, admit }: IngestDeps): IngestWri
   };
 }
 
-export function replicateHandler(ingest: IngestWrite, replicas: Replicas): RequestHandler {
+export function replicateService(ingest: IngestWrite, replicas: Replicas): KeyService<ReplicateRequest> {
   const lackingOf = ({ deltaClock, partition }: ReplicateRequest): DotSet =>
     deltaClock === undefined ? EMPTY_DOTS : subtract(deltaClock, replicas.of(partition).causalClock);
-  return (body, request) => {
-    const write = readReplicateRequest(body);
+  const serve: RequestHandler<ReplicateRequest> = (write, request) => {
     try {
       const flush = ingest(write);
       const lacking = lackingOf(write);
@@ -82,6 +75,7 @@ export function replicateHandler(ingest: IngestWrite, replicas: Replicas): Reque
       request.reply(lackingWritesReply(union(error.dots, lackingOf(write))));
     }
   };
+  return { read: readBlock, serve, readsKeys: true };
 }
 
 export interface ReplicateDeps {
@@ -107,7 +101,7 @@ export function sendRepair(
   done: ReplicateCallback,
 ): void {
   if (owner === self) return replicateLocally({ calls, ingest }, write, (error) => done(error?.message));
-  writeReplicateRequest(message.reset(), write);
+  writeBlock(message.reset(), [write]);
   calls.call(owner, REPLICATE, message.view(), timeoutMs, (outcome) => {
     if (outcome.kind === 'reply') done(undefined);
     else done(outcome.kind === 'failed' ? outcome.reason : outcome.message);
@@ -131,50 +125,4 @@ export function replicateLocally(
   } catch (error) {
     done(storeErrorOf(error));
   }
-}
-
-/** The flags of a request. */
-const HINT_DELIVERY = 1;
-const WRITE_BACK = 2;
-const DELTA = 16;
-const CAN_WAIT = 32;
-
-export function writeReplicateRequest(out: ByteWriter, request: ReplicateRequest): void {
-  writeAddress(out, request);
-  out.u8(
-    (request.isHintDelivery === true ? HINT_DELIVERY : 0) |
-      (request.writeBack === true ? WRITE_BACK : 0) |
-      (request.canWait === true ? CAN_WAIT : 0) |
-      (request.deltaClock === undefined ? 0 : DELTA),
-  );
-  if (request.deltaClock !== undefined) writeDotSet(out, request.deltaClock);
-  out.varint(request.dots.length);
-  for (const dot of request.dots) writeDot(out, dot);
-  writeContainer(out, request.container);
-}
-
-export function readReplicateRequest(source: ByteReader): ReplicateRequest {
-  const { epoch, partition, key } = readAddress(source);
-  const flags = source.u8();
-  if ((flags & ~(HINT_DELIVERY | WRITE_BACK | DELTA | CAN_WAIT)) !== 0) throw new DecodeError('an unknown flag');
-  const deltaClock = (flags & DELTA) === 0 ? undefined : readDotSet(source);
-  const count = source.count('dots');
-  // Nearly all requests have one dot. An array literal allocates one slot, where `push` would reserve 17.
-  const dots: Dot[] = count === 0 ? [] : [readDot(source)];
-  for (let i = 1; i < count; i++) dots.push(readDot(source));
-  const container = readContainer(source);
-  source.end();
-  // No spread: it takes microseconds, and this runs for every write.
-  const [isHintDelivery, writeBack] = [(flags & HINT_DELIVERY) !== 0, (flags & WRITE_BACK) !== 0];
-  return {
-    epoch,
-    partition,
-    key,
-    dots,
-    container,
-    isHintDelivery,
-    writeBack,
-    canWait: (flags & CAN_WAIT) !== 0,
-    deltaClock,
-  };
 }

@@ -19,6 +19,8 @@ export interface ReplicateRequest extends KeyAddress {
    * clock which the owner lacks. If one of them may belong to this key, the owner needs it too.
    */
   readonly deltaClock?: DotSet | undefined;
+  /** Only in a {@link HintRequest}. */
+  readonly target?: MemberNumber | undefined;
 }
 
 /** Hinted handoff: a write that a fallback keeps for an unreachable owner. The reply is that of a replicate request. */
