@@ -1,6 +1,5 @@
 import { consistencyOf } from '../core/cluster/bucket-properties.ts';
 import { objectKey } from '../core/ids.ts';
-import { invariant } from '../core/invariant.ts';
 import { countKeys, listBuckets, usageOf } from '../features/buckets/bucket-usage.ts';
 import {
   type LinearizableDeps,
@@ -51,33 +50,24 @@ export class KeyService implements KeyApi {
   ) {}
 
   get(request: GetRequest): Promise<GetResult> {
-    const current = this.whenReady([request]);
+    const current = this.whenReady(request, this.eventual.store.isCold);
     if (current === undefined) return this.getNow(request);
     return afterWait(this.eventual, current, request).then((rest) => this.getNow(rest));
   }
 
   write(request: WriteRequest): Promise<WriteResult> {
-    const current = this.whenReady([request]);
-    if (current === undefined) return this.writeNow(request, 0);
-    return afterWait(this.eventual, current, request).then((rest) => this.writeNow(rest, 0));
+    return this.writeWhenReady(request, 0, this.eventual.store.isCold);
   }
 
   /** Each write has its own outcome, but all of them share messages between nodes, flushes and acknowledgements. */
   writeAll(requests: readonly WriteRequest[]): readonly Promise<WriteResult>[] {
-    const current = this.whenReady(requests);
-    if (current === undefined) return this.writeAllNow(requests);
-    const waits = requests.map((request) => afterWait(this.eventual, current, request));
-    const begun = Promise.allSettled(waits).then((all) => {
-      const rests = all.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
-      const results = this.writeAllNow(rests);
-      return new Map(rests.map((rest, at) => [rest, results[at]]));
-    });
-    return waits.map(async (wait) => {
-      const rest = await wait;
-      const result = (await begun).get(rest);
-      invariant(result !== undefined, 'every write that has time left is begun');
-      return result;
-    });
+    const { store, lanes, batched } = this.eventual;
+    const { isCold } = store;
+    const results = requests.map((request) => this.writeWhenReady(request, requests.length, isCold));
+    lanes.startAll();
+    batched.store.sendAll();
+    this.linearizable.forwards.sendAll();
+    return results;
   }
 
   servingOrder(bucket: string, keys: readonly string[]): Iterable<number> {
@@ -123,17 +113,20 @@ export class KeyService implements KeyApi {
     return countKeys(this.listing, bucket, timeoutMs);
   }
 
-  /** As `whenCurrent`, but after this node's replicas of the keys are in memory. */
-  private whenReady(requests: readonly (GetRequest | WriteRequest)[]): Promise<boolean> | undefined {
+  /** As `whenCurrent`, but after this node's replica of the key is in memory. */
+  private whenReady({ bucket, key }: GetRequest | WriteRequest, isCold: boolean): Promise<boolean> | undefined {
     const { self, store, properties, currentView, partitionOf } = this.eventual;
-    if (!store.isCold) return properties.whenCurrent();
-    const prefetches = requests.flatMap(({ bucket, key }) => {
-      const object = objectKey(bucket, key);
-      const partition = partitionOf(object);
-      return (currentView()?.owns(self, partition) && store.prefetch(partition, object)) || [];
-    });
-    if (prefetches.length === 0) return properties.whenCurrent();
-    return Promise.all(prefetches).then(() => properties.whenCurrent() ?? true);
+    if (!isCold) return properties.whenCurrent();
+    const object = objectKey(bucket, key);
+    const partition = partitionOf(object);
+    const prefetch = currentView()?.owns(self, partition) ? store.prefetch(partition, object) : undefined;
+    return prefetch === undefined ? properties.whenCurrent() : prefetch.then(() => properties.whenCurrent() ?? true);
+  }
+
+  private writeWhenReady(request: WriteRequest, batchSize: number, isCold: boolean): Promise<WriteResult> {
+    const current = this.whenReady(request, isCold);
+    if (current === undefined) return this.writeNow(request, batchSize);
+    return afterWait(this.eventual, current, request).then((rest) => this.writeNow(rest, batchSize));
   }
 
   private getNow(request: GetRequest): Promise<GetResult> {
@@ -206,14 +199,6 @@ export class KeyService implements KeyApi {
   ): Promise<WriteResult> {
     requireMajorityRead(requireClientView(this.eventual), request, `${request.bucket} is linearizable`);
     return writeLinearizable(this.linearizable, request, batchSize, times);
-  }
-
-  private writeAllNow(requests: readonly WriteRequest[]): readonly Promise<WriteResult>[] {
-    const results = requests.map((request) => this.writeNow(request, requests.length));
-    this.eventual.lanes.startAll();
-    this.eventual.batched.store.sendAll();
-    this.linearizable.forwards.sendAll();
-    return results;
   }
 
   private async touch(request: WriteRequest, times: WriteTimes): Promise<WriteResult> {

@@ -102,6 +102,8 @@ const NO_FOLDER: UpgradableFolder = { format: 0, onPeerFormat() {} };
 const NO_VIEWS: ViewDeps = { currentEpoch: () => epoch(0), waitForEpoch: async () => {} };
 const NO_STORE: PrefetchDeps['store'] = { isCold: false, prefetch: () => undefined, preload() {} };
 const NO_HLC: MessageClock = { last: NO_TIMESTAMP, observePeer() {} };
+/** The first folder format whose nodes act on the subcode `cold-key`. */
+const FIRST_WITH_COLD_KEYS = 10;
 const METHODS = 256;
 const PENDING_MAX = 16_384;
 /** Larger messages get a writer of their own, so that the shared one stays small. */
@@ -169,7 +171,8 @@ export class Calls implements ReplySender {
 
   private get waits() {
     const { views = NO_VIEWS, store = NO_STORE, clock, logger } = this.options;
-    return { views, store, clock, logger, isStopped: () => this.isStopped };
+    const peersKnowColdKeys = (): boolean => this.folder.format >= FIRST_WITH_COLD_KEYS;
+    return { views, store, clock, logger, isStopped: () => this.isStopped, peersKnowColdKeys };
   }
 
   /** Registers the handler of a method's notices. */

@@ -36,10 +36,14 @@ export class IncomingRequest {
     private readonly flushes?: Set<Promise<void>>,
   ) {}
 
+  get isInBatch(): boolean {
+    return this.flushes !== undefined;
+  }
+
   /** The time for the work, so that the reply arrives before the deadline. */
   workMs(nowMs: number): number {
     const leftMs = this.deadlineMs - nowMs;
-    return leftMs - Math.min(this.flushes === undefined ? REPLY_MS_MAX : BATCH_REPLY_MS_MAX, leftMs / 10);
+    return leftMs - Math.min(this.isInBatch ? BATCH_REPLY_MS_MAX : REPLY_MS_MAX, leftMs / 10);
   }
 
   /** `body` may be reused immediately. */
@@ -153,8 +157,10 @@ export async function inLaterView(
 
 export interface PrefetchDeps {
   readonly store: Pick<Store, 'isCold' | 'prefetch' | 'preload'>;
-  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
   readonly isStopped: () => boolean;
+  /** False while a peer may run the previous release, which would take that subcode for a failure. */
+  readonly peersKnowColdKeys: () => boolean;
 }
 
 /**
@@ -176,15 +182,23 @@ export function awaitingKey(deps: PrefetchDeps, method: Method, handler: Request
   };
 }
 
+/** How long the other requests of a batch wait for one whose key is being read. A healthy disk is faster. */
+const COLD_KEY_MS = 10;
+const COLD_KEY: PeerError = { code: 'not-ready', message: 'the key is being read from the disk', subcode: 'cold-key' };
+
 export function afterPrefetch(
-  { clock, isStopped }: PrefetchDeps,
-  { hasDeadline }: Method,
+  { clock, isStopped, peersKnowColdKeys }: PrefetchDeps,
+  { hasDeadline, returnsColdKeys }: Method,
   prefetch: Promise<void>,
-  { deadlineMs }: IncomingRequest,
+  request: IncomingRequest,
   serve: () => void | Promise<void>,
 ): Promise<void> {
+  const mayReturn = returnsColdKeys && request.isInBatch && peersKnowColdKeys();
+  const timer = mayReturn ? clock.after(COLD_KEY_MS, () => request.fail(COLD_KEY)) : undefined;
   return prefetch.then(() => {
-    if (isStopped() || (hasDeadline && clock.monotonicMs() >= deadlineMs))
+    timer?.cancel();
+    if (request.hasReplied) return;
+    if (isStopped() || (hasDeadline && clock.monotonicMs() >= request.deadlineMs))
       throw new StoreError('not-ready', 'the key was not read from the disk in time', { outcome: 'not_applied' });
     return serve();
   });

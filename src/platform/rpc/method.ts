@@ -23,21 +23,17 @@ export interface Method {
    * every healthy node, and waits for no third one.
    */
   readonly latencyOf: CallKind | undefined;
+  /** Its callers act on the subcode `cold-key`, so a batch need not wait for the disk. */
+  readonly returnsColdKeys: boolean;
   /** Set if a request reads one stored key, which is then prefetched. Errors: DecodeError. */
   readonly keyOf: ((body: ByteReader) => { readonly partition: Partition; readonly key: ObjectKey }) | undefined;
 }
 
-type MethodOptions = Partial<
-  Pick<Method, 'hasBlocks' | 'hasEpoch' | 'hasDeadline' | 'isLong' | 'latencyOf' | 'keyOf'>
-> & {
-  readonly batchId?: number;
-};
+type MethodOptions = Partial<Omit<Method, 'name' | 'id' | 'batch'>> & { readonly batchId?: number };
 
 export function defineMethod(name: string, id: number, { batchId, ...options }: MethodOptions = {}): Method {
-  const { hasBlocks = false, hasEpoch = false, hasDeadline = false, isLong = false, latencyOf, keyOf } = options;
-  const batch =
-    batchId === undefined
-      ? undefined
-      : defineMethod(`${name}All`, batchId, { hasBlocks, hasDeadline, isLong, latencyOf });
-  return { name, id, batch, hasBlocks, hasEpoch, hasDeadline, isLong, latencyOf, keyOf };
+  const { hasEpoch = false, keyOf, ...ofBatch } = options;
+  const { hasBlocks = false, hasDeadline = false, isLong = false, returnsColdKeys = false, latencyOf } = ofBatch;
+  const batch = batchId === undefined ? undefined : defineMethod(`${name}All`, batchId, ofBatch);
+  return { name, id, batch, hasBlocks, hasEpoch, hasDeadline, isLong, latencyOf, returnsColdKeys, keyOf };
 }

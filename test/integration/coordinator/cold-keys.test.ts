@@ -1,5 +1,5 @@
 /** Whole nodes whose keys are not in memory, with a disk that takes as long as the test wants. */
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { objectKey, partition } from '../../../src/core/ids.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { errorOf, get, put, valuesOf } from '../../support/requests.ts';
@@ -45,6 +45,36 @@ it('a hot key does not wait behind cold keys, which use only their share of the 
   expect(held).toHaveLength(2 * owners.length);
   release();
   expect(await cluster.settle(cold)).toHaveLength(4);
+});
+
+describe('a write whose key is cold', () => {
+  const withContext = async (node: string, key: string) =>
+    put(key, 'new', { w: 3, context: (await cluster.settle(keysAt(node).get(get(key)))).context });
+
+  it.each([
+    ['at its coordinator', 0, [0], false],
+    ['at the owners that it reads', 0, [1, 2], false],
+    ['at the owners that must merge it', 0, [1, 2], true],
+    ['at the owner to which it is forwarded', undefined, [0, 1, 2], true],
+  ])('%s holds up no other write of its step, and succeeds later', async (_, sender, slow, hasContext) => {
+    const node = sender === undefined ? outsider : (owners[sender] ?? '');
+    const writes = [put('cold', 'new', { w: 3 }), put('hot', 'new', { w: 3 })];
+    for (const [at, { key }] of writes.entries()) if (hasContext) writes[at] = await withContext(node, key);
+    // A key counts as hot for two seconds after its use.
+    await cluster.pass(3000);
+    await cluster.settle(keysAt(node).get(get('hot', { r: 3 })));
+    hanging = slow.map((index) => owners[index] ?? '');
+    const ended: string[] = [];
+    const results = keysAt(node)
+      .writeAll(writes)
+      .map((result, at) => result.then(() => ended.push(writes[at]?.key ?? '')));
+    await cluster.pass(200);
+    expect(ended).toEqual(['hot']);
+    release();
+    await cluster.settle(Promise.all(results));
+    expect(owners.filter(isStored)).toEqual(owners);
+    expect(valuesOf(await cluster.settle(keysAt(node).get(get('cold', { r: 3 }))))).toEqual(['new']);
+  });
 });
 
 it('a request does not overtake a write to its key, even after the last page fault', async () => {

@@ -57,6 +57,22 @@ export const LANE_MUTATIONS: readonly Mutation[] = [
     scenario: SLOW_DISKS,
   },
   {
+    name: 'a write continues the run of a block although its context differs',
+    rule: 'clock-matches-data',
+    file: 'replication/replica/messages/block.js',
+    find: 'equalDotSets(addDots(previous.container.context, write.dots), write.container.context)',
+    replace: 'true',
+    test: 'src/replication/replica/messages/block.test.ts',
+  },
+  {
+    name: 'a write whose key is cold is not sent again',
+    rule: 'as-if-alone',
+    file: 'replication/coordinator/write/usual-replies.js',
+    find: "outcome.cause !== 'cold-key'",
+    replace: 'true',
+    test: 'test/integration/coordinator/cold-keys.test.ts',
+  },
+  {
     name: 'a write replaces all of a key although its dot is known',
     rule: 'one-merge',
     file: 'core/reduction/replacement.js',

@@ -22,7 +22,7 @@ import {
   type RequestPlan,
 } from '../routing/request-plan.ts';
 import { ByPlace, firstOf, type Placed } from './by-place.ts';
-import { isUsual, outcomeFor } from './usual-replies.ts';
+import { isUsual, outcomeFor, resentIfCold } from './usual-replies.ts';
 import type {
   AppliedWrite,
   AppliedWrites,
@@ -100,6 +100,8 @@ export class ReplicationMachine implements LaneMachine<WriteMessage, WriteReplie
     if (kind !== 'replicate' && kind !== 'hint' && kind !== 'flush') return NO_EFFECTS;
     const contact = this.contactOf(event.from);
     const own = outcomeFor(firstOf(this.writes), event);
+    const resent = resentIfCold(firstOf(this.writes), own);
+    if (resent !== undefined) return [resent];
     if (own.kind === 'reply' && own.reply.kind === 'behind') return [this.catchUp(contact, own.reply.deltas)];
     const effects = own.kind === 'reply' ? this.onAck(contact, own.ms) : this.onFailure(contact, whyFailed(own));
     return kind !== 'flush' && --this.inFlight === 0 ? this.withHints(effects) : effects;

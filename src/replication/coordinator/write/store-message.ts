@@ -24,6 +24,7 @@ export const STORE = defineMethod('store', 38, {
   batchId: 39,
   hasEpoch: true,
   hasDeadline: true,
+  returnsColdKeys: true,
   keyOf: (body) => readStoreRequest(body).write,
 });
 

@@ -4,7 +4,7 @@ import { type Effect, type Machine, NO_EFFECTS } from '../driver/machine.ts';
 import { whyFailed } from '../node-failures.ts';
 import type { RequestPlan } from '../routing/request-plan.ts';
 import { SummaryRead } from './summary-read.ts';
-import { outcomeFor } from './usual-replies.ts';
+import { outcomeFor, resentIfCold } from './usual-replies.ts';
 import type { SummaryReader, WriteEvent, WriteMessage, WriteReplies } from './write-messages.ts';
 
 type Effects = readonly Effect<WriteMessage, DotSet | undefined>[];
@@ -32,6 +32,8 @@ export class SummaryMachine implements Machine<WriteMessage, WriteReplies, DotSe
     if (event.kind === 'timer') read.hedge(this.plan());
     else if (event.kind !== 'start') {
       const own = outcomeFor(write, event);
+      const resent = resentIfCold(write, own);
+      if (resent !== undefined) return [resent];
       if (own.kind === 'failure') read.failed(own.from, whyFailed(own), this.plan());
       else if (event.kind === 'reply') read.replied(event.from, event.reply);
     }

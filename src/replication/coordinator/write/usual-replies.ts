@@ -2,7 +2,7 @@
 
 import { versionBytes } from '../../../core/causality/container.ts';
 import { invariant } from '../../../core/invariant.ts';
-import type { Failed, Replied } from '../driver/machine.ts';
+import type { Effect, Failed, Replied } from '../driver/machine.ts';
 import type { Placed } from './by-place.ts';
 import type { StoredWrite, WriteMessage, WriteReplies, WriteReply } from './write-messages.ts';
 
@@ -42,6 +42,19 @@ export function outcomeFor(
   return reply.kind === 'failed'
     ? { kind: 'failure', from, message, ms, ...reply.failure }
     : { kind: 'reply', from, message, ms, reply };
+}
+
+/**
+ * If the node has returned the write because its key is cold, sends it there again in a message of its own, which may
+ * wait for the disk. Nothing else has happened to the write. Undefined for any other outcome.
+ */
+export function resentIfCold({ place }: Placed, outcome: WriteOutcome): Effect<WriteMessage, never> | undefined {
+  if (outcome.kind !== 'failure' || outcome.cause !== 'cold-key') return undefined;
+  return { kind: 'send', to: outcome.from, message: aloneWith(place, outcome.message) };
+}
+
+function aloneWith<Message extends WriteMessage>(place: number, message: Message): Message {
+  return { ...message, entries: message.entries.filter((entry) => entry.place === place), isAlone: true };
 }
 
 /** The reply for a write, of the kind that the first write of its lane has got. */

@@ -95,14 +95,15 @@ function asBlock(out: ByteWriter, { entries }: CopyMessage): void {
 }
 
 /** A lane's message is a batch of requests, and that of a single write is an ordinary one. */
-function remote<Message extends WriteMessage>(
+function remote<Message extends SummaryMessage | StoreMessage | CopyMessage>(
   batcher: CallBatcher,
   codec: Codec<Message>,
 ): Pick<Channel<Message, WriteReplies>, 'encode' | 'call' | 'decode'> {
   return {
     encode: codec.encode,
-    call(to, body, timeoutMs, done, { entries: { length } }) {
-      if (length === 1) batcher.call(to, body, timeoutMs, done);
+    call(to, body, timeoutMs, done, { entries: { length }, isAlone }) {
+      if (isAlone) batcher.callAlone(to, body, timeoutMs, done);
+      else if (length === 1) batcher.call(to, body, timeoutMs, done);
       else batcher.callAll(to, body, length, timeoutMs, done);
     },
     decode: (body, message, from) =>

@@ -14,7 +14,7 @@ import { mayLackReceipts } from './read-before-write.ts';
 import { ReplicationMachine } from './replication-machine.ts';
 import { StoreAttempts } from './store-attempts.ts';
 import { majorityFor, SummaryRead } from './summary-read.ts';
-import { isUsual, outcomeFor, replyOf } from './usual-replies.ts';
+import { isUsual, outcomeFor, replyOf, resentIfCold } from './usual-replies.ts';
 import type {
   AppliedWrites,
   StoreMessage,
@@ -180,6 +180,8 @@ export class WriteMachine implements LaneMachine<WriteMessage, WriteReplies, App
 
   private onFailure(failure: Failed<WriteMessage>): WriteEffects {
     const { state, attempts } = this;
+    const resent = this.isOfThisState(failure.message) ? resentIfCold(firstOf(this.writes), failure) : undefined;
+    if (resent !== undefined) return [resent];
     if (failure.message.kind !== 'store') {
       const read = this.readOf(failure.message);
       read?.failed(failure.from, whyFailed(failure), this.readPlan);
@@ -414,6 +416,12 @@ export class WriteMachine implements LaneMachine<WriteMessage, WriteReplies, App
     const problem = state.read.outcome() === 'failed' ? 'are reachable' : 'have responded in time';
     const all = { ...details, ...state.read.shortfall(), outcome: 'not_applied' } as const;
     return new StoreError('quorum-impossible', `too few owners ${problem}; nothing was stored`, all);
+  }
+
+  private isOfThisState(message: WriteMessage): boolean {
+    const { state } = this;
+    if (message.kind !== 'store') return this.readOf(message) !== undefined;
+    return state.name === 'storing' && state.mode === message.mode;
   }
 
   /** The running read, unless the message is of an earlier one. */

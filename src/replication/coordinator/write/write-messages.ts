@@ -90,7 +90,12 @@ export type WriteMessage =
   /** Only to this node: keeps the writes for an owner that has not acknowledged them, if there is space. */
   | { readonly kind: 'keep'; readonly entries: readonly StoredWrite[]; readonly owner: MemberNumber };
 
-export interface SummaryMessage {
+interface RemoteMessage {
+  /** Its key is cold at the receiver, so no other request may share the message. */
+  readonly isAlone?: boolean;
+}
+
+export interface SummaryMessage extends RemoteMessage {
   readonly kind: 'summary';
   readonly entries: readonly SummaryReader[];
   /** Tells the messages of one read from those of an earlier one. */
@@ -100,7 +105,7 @@ export interface SummaryMessage {
 }
 
 /** Asks a node to coordinate the writes: to store them, and to replicate them. */
-export interface StoreMessage extends StoreTerms {
+export interface StoreMessage extends StoreTerms, RemoteMessage {
   readonly kind: 'store';
   readonly entries: readonly PlacedWrite[];
   /** Whether other lanes of a batch may share the message. */
@@ -108,9 +113,13 @@ export interface StoreMessage extends StoreTerms {
 }
 
 /** Stored writes, for another owner or for a fallback. `isCatchUp`: that node has replied that it is behind. */
-export type CopyMessage =
-  | { readonly kind: 'replicate'; readonly entries: readonly Copy<ReplicateRequest>[]; readonly isCatchUp: boolean }
-  | { readonly kind: 'hint'; readonly entries: readonly Copy<HintRequest>[]; readonly isCatchUp: boolean };
+export type CopyMessage = CopiesOf<'replicate', ReplicateRequest> | CopiesOf<'hint', HintRequest>;
+
+interface CopiesOf<Kind, Request> extends RemoteMessage {
+  readonly kind: Kind;
+  readonly entries: readonly Copy<Request>[];
+  readonly isCatchUp: boolean;
+}
 
 export interface Copy<Request> extends Placed {
   readonly request: Request;

@@ -29,7 +29,7 @@ import { type KeyAddress, readAddress, writeAddress } from './key-address.ts';
 import { whenReadable } from './read.ts';
 
 /** The read before a write: asks for all that a node knows of a key, except its values. */
-export const READ_SUMMARY = defineMethod('summary', 36, { batchId: 37, latencyOf: 'reads' });
+export const READ_SUMMARY = defineMethod('summary', 36, { batchId: 37, returnsColdKeys: true, latencyOf: 'reads' });
 
 /** The index of a purpose is its number in a request. Only the removal of a whole field can affect a counter. */
 const PURPOSES = ['put', 'delete', 'operate', 'remove field'] as const;

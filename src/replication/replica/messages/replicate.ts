@@ -16,7 +16,12 @@ import type { ReplicateRequest } from '../writes/replicated-write.ts';
 import { readBlock, writeBlock } from './block.ts';
 
 /** Makes an owner merge the writes of a block: from their coordinator, a read repair or a hint. */
-export const REPLICATE = defineMethod('replicate', 5, { batchId: 7, hasBlocks: true, latencyOf: 'writes' });
+export const REPLICATE = defineMethod('replicate', 5, {
+  batchId: 7,
+  hasBlocks: true,
+  returnsColdKeys: true,
+  latencyOf: 'writes',
+});
 
 /** The reply to a replicate request once the write is durable. */
 export const ACK: Uint8Array = new Uint8Array(0);
