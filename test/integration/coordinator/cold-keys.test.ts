@@ -10,7 +10,8 @@ let outsider: string;
 /** The nodes whose disks hang, and the prefetches that wait for them. */
 let hanging: readonly string[];
 let held: (() => void)[];
-let hasFaults: boolean;
+/** The nodes that have page faults. */
+let faulting: readonly string[];
 let touched = 0;
 
 const keysAt = (id = '') => cluster.node(id).api.keys;
@@ -23,14 +24,14 @@ function release(): void {
 
 beforeEach(async () => {
   cluster = new InProcessCluster({ nodes: 4, partitions: 1 });
-  [hanging, held, hasFaults] = [[], [], true];
-  let faults = 0;
+  [hanging, held, faulting] = [[], [], cluster.ids];
   for (const id of cluster.ids) {
+    let faults = 0;
     const touch = (keys: readonly Uint8Array[]) => {
       touched += keys.length;
       return new Promise<void>((end) => (hanging.includes(id) ? held.push(end) : end()));
     };
-    cluster.pageCaches.set(id, { faults: () => (hasFaults ? ++faults : faults), touch, threads: 2 });
+    cluster.pageCaches.set(id, { faults: () => (faulting.includes(id) ? ++faults : faults), touch, threads: 2 });
   }
   await cluster.start();
   ({ owners } = cluster.node('n1').api.ringOf('b', 'cold'));
@@ -60,10 +61,11 @@ describe('a write whose key is cold', () => {
     const node = sender === undefined ? outsider : (owners[sender] ?? '');
     const writes = [put('cold', 'new', { w: 3 }), put('hot', 'new', { w: 3 })];
     for (const [at, { key }] of writes.entries()) if (hasContext) writes[at] = await withContext(node, key);
-    // A key counts as hot for two seconds after its use.
+    faulting = slow.map((index) => owners[index] ?? '');
+    // A key counts as hot for two seconds after its use, and a node as cold for two seconds after a page fault.
     await cluster.pass(3000);
     await cluster.settle(keysAt(node).get(get('hot', { r: 3 })));
-    hanging = slow.map((index) => owners[index] ?? '');
+    hanging = faulting;
     const ended: string[] = [];
     const results = keysAt(node)
       .writeAll(writes)
@@ -82,7 +84,7 @@ it('a request does not overtake a write to its key, even after the last page fau
   await cluster.settle(keysAt(owners[0]).write(put('cold', 'v')));
   // Anti-entropy must not bring the write meanwhile.
   cluster.loses = () => true;
-  hasFaults = false;
+  faulting = [];
   await cluster.pass(3000);
   expect(hanging.map(isStored)).toEqual([false]);
   const read = keysAt(owners[2]).get(get('cold', { r: 1 }));
@@ -101,7 +103,7 @@ it.each(['an owner', 'another node'])('a write at %s is not applied after its de
 });
 
 it('nothing is prefetched without page faults', async () => {
-  hasFaults = false;
+  faulting = [];
   await cluster.settle(keysAt(outsider).get(get('other', { r: 3 })));
   await cluster.pass(3000);
   hanging = owners;
@@ -112,7 +114,7 @@ it('nothing is prefetched without page faults', async () => {
 it('a pending prefetch causes no others after the last page fault', async () => {
   hanging = owners.slice(2);
   await cluster.settle(keysAt(owners[0]).write(put('cold', 'v')));
-  hasFaults = false;
+  faulting = [];
   await cluster.pass(3000);
   await cluster.settle(keysAt(outsider).get(get('other', { r: 3, sloppy: false })));
   expect(held).toHaveLength(1);
