@@ -6,13 +6,17 @@ import { NEVER, type RacingRead, type RacingWrite } from '../workloads/race.ts';
 type Value = number | null;
 type Request = Operation<CasInput<Value>, CasOutput<Value>>;
 
+/** No read tells the puts apart that none has shown. With one value for all, the search need not try their orders. */
+const UNREAD = -1;
 /** Later than all requests. */
 const END_MS = Number.MAX_SAFE_INTEGER;
 
 /** Why blind puts, deletes and reads of one value at most do not behave like a register. Undefined if they do. */
 export function whyNoOrder(writes: readonly RacingWrite[], reads: readonly RacingRead[]): string | undefined {
   const register = casRegister<Value>(null);
-  const verdict = checkLinearizable(register, [...writes.map(requestOfWrite), ...reads.map(requestOfRead)]);
+  const shown = new Set(reads.map((read) => read.shown[0]?.operation.id));
+  const requests = [...writes.map((write) => requestOfWrite(write, shown)), ...reads.map(requestOfRead)];
+  const verdict = checkLinearizable(register, requests);
   if (verdict.kind === 'linearizable') return undefined;
   if (verdict.kind === 'unknown') return 'the search for an order was too long';
   const describe = ({ process, input, returned }: Request): string =>
@@ -20,11 +24,15 @@ export function whyNoOrder(writes: readonly RacingWrite[], reads: readonly Racin
   return `no order explains ${describe(verdict.blocked)}, after ${verdict.prefix.map(describe).join('; ')}`;
 }
 
-function requestOfWrite({ operation: { id, kind }, beganMs, majorityAcknowledgedMs: at }: RacingWrite): Request {
+function requestOfWrite(
+  { operation: { id, kind }, beganMs, majorityAcknowledgedMs: at }: RacingWrite,
+  shown: ReadonlySet<number | undefined>,
+): Request {
+  const value = shown.has(id) ? id : UNREAD;
   const returned = at === NEVER ? undefined : ({ at, output: { kind: 'written' } } as const);
   return {
     process: `#${id}`,
-    input: { kind: 'write', value: kind === 'put' ? id : null },
+    input: { kind: 'write', value: kind === 'put' ? value : null },
     calledAt: beganMs,
     returned,
   };
