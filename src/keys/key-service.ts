@@ -155,7 +155,7 @@ export class KeyService implements KeyApi {
     return page;
   }
 
-  /** `batchSize`: how many writes share messages with it, itself included. 0 if it is in no batch. */
+  /** `batchSize`: how many writes may share messages with it, itself included. 0 if it is in no batch. */
   private writeNow(request: WriteRequest, batchSize: number): Promise<WriteResult> {
     const times: WriteTimes = { arrivedAt: undefined, sent: undefined };
     // At a restart, the other writes of its batch have long been sent.

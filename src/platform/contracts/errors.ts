@@ -49,7 +49,7 @@ export type ErrorCode = (typeof ERROR_CODES)[number];
  *
  * - `stale-timestamp`: an LWW write took so long to reach its owner that its timestamp is too old to be stored.
  * - `declined`: the node is neither starting nor overloaded, but lacks what this request needs, as it may in an outage.
- * - `cold-key`: the key is being read from the disk, and others in its message must not wait. Send it again, alone.
+ * - `cold-key`: the key is being read from the disk, and others in its message must not wait for that. Send it again, alone.
  */
 export const SUBCODES = ['stale-timestamp', 'declined', 'cold-key'] as const;
 

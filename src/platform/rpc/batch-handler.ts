@@ -27,6 +27,7 @@ export function serveEach<Body>(
   return new Promise((resolve, reject) => {
     const replies = new Array<Uint8Array | PeerError>(requests.length);
     const flushes = new Set<Promise<void>>();
+    const shared = { size: requests.length, flushes, cold: undefined };
     let open = requests.length;
     const onReply = (index: number, reply: Uint8Array | PeerError): void => {
       replies[index] = reply;
@@ -42,7 +43,7 @@ export function serveEach<Body>(
     };
     const { from, nonce, method, deadlineMs } = batch;
     requests.forEach((body, index) => {
-      const request = new IncomingRequest(sender, from, nonce, index, method, deadlineMs, flushes);
+      const request = new IncomingRequest(sender, from, nonce, index, method, deadlineMs, shared);
       runHandler(handler, request, body, logger, onDone);
     });
   });

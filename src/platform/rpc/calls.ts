@@ -28,7 +28,7 @@ import {
   runHandler,
   type ViewDeps,
 } from './incoming.ts';
-import { type KeyRequest, type KeyService, keyRequestsHandler } from './key-requests.ts';
+import { type KeyRequest, type KeyRequestService, keyRequestsHandler } from './key-requests.ts';
 import type { Method } from './method.ts';
 import { PeerTimes } from './peer-times.ts';
 import { PendingCalls } from './pending-calls.ts';
@@ -164,7 +164,7 @@ export class Calls implements ReplySender {
   }
 
   /** As {@link Calls.serve}, for a method whose requests are decoded together. They wait for their keys and views. */
-  serveKeys<Request extends KeyRequest>(method: Method, service: KeyService<Request>): void {
+  serveKeys<Request extends KeyRequest>(method: Method, service: KeyRequestService<Request>): void {
     for (const one of method.batch === undefined ? [method] : [method, method.batch])
       this.requests.set(this.register(one), keyRequestsHandler(this.waits, one, service, one !== method));
   }
@@ -355,8 +355,10 @@ export class Calls implements ReplySender {
     if (known === undefined || handler === undefined)
       return request.fail({ code: 'not-supported', message: `method ${method} is unknown` });
     const { translator, logger } = this.options;
-    const body = translator?.concerns(known, format) ? translator.incoming(known, reader) : reader;
-    if (!runHandler(handler, request, body, logger, known.hasDeadline ? this.servedWithDeadline : this.served)) return;
+    const whole: RequestHandler = translator?.concerns(known, format)
+      ? (body) => handler(translator.incoming(known, body), request)
+      : handler;
+    if (!runHandler(whole, request, reader, logger, known.hasDeadline ? this.servedWithDeadline : this.served)) return;
     this.serving++;
     if (known.hasDeadline) this.servingWithDeadline++;
   }

@@ -3,6 +3,7 @@ import { type Epoch, epoch as epochOf, type NodeId } from '../../core/ids.ts';
 import { InvariantViolation, invariant } from '../../core/invariant.ts';
 import { FatalError, messageOf, type PeerError, StoreError } from '../contracts/errors.ts';
 import type { Clock, Logger, Store } from '../contracts/ports.ts';
+import { ColdRequests } from './cold-requests.ts';
 import type { Method } from './method.ts';
 
 /** `body` is valid during the call only: copy what is kept. If it throws or rejects, the caller gets a failure. */
@@ -20,9 +21,18 @@ const REPLY_MS_MAX = 50;
 /** The same for a reply to batched requests: if it were late, the outcome of all would be unknown. */
 const BATCH_REPLY_MS_MAX = 500;
 
+/** What the requests of one message share. */
+export interface RequestBatch {
+  readonly size: number;
+  /** The reply waits for these. */
+  readonly flushes: Set<Promise<void>>;
+  cold: ColdRequests | undefined;
+}
+
 /** A request that awaits one reply or one failure, at any time. Without one the caller times out. */
 export class IncomingRequest {
   hasReplied = false;
+  private isReturned = false;
 
   constructor(
     private readonly sender: ReplySender,
@@ -32,30 +42,27 @@ export class IncomingRequest {
     readonly method: number,
     /** The deadline on this node's monotonic clock. A later reply is not sent. */
     readonly deadlineMs: number,
-    /** The flushes that the reply to batched requests waits for. Undefined for a single request. */
-    private readonly flushes?: Set<Promise<void>>,
+    /** Undefined for a single request. */
+    readonly batch?: RequestBatch,
   ) {}
-
-  get isInBatch(): boolean {
-    return this.flushes !== undefined;
-  }
 
   /** The time for the work, so that the reply arrives before the deadline. */
   workMs(nowMs: number): number {
     const leftMs = this.deadlineMs - nowMs;
-    return leftMs - Math.min(this.isInBatch ? BATCH_REPLY_MS_MAX : REPLY_MS_MAX, leftMs / 10);
+    return leftMs - Math.min(this.batch === undefined ? REPLY_MS_MAX : BATCH_REPLY_MS_MAX, leftMs / 10);
   }
 
   /** `body` may be reused immediately. */
   reply(body: Uint8Array): void {
+    if (this.isReturned) return;
     this.markReplied();
     this.sender.sendReply(this, body);
   }
 
   /** Replies once `flush` resolves. Undefined: everything is durable already. `body` must not change until then. */
   replyAfter(flush: Promise<void> | undefined, body: Uint8Array): void | Promise<void> {
-    if (flush !== undefined && this.flushes === undefined) return flush.then(() => this.reply(body));
-    if (flush !== undefined) this.flushes?.add(flush);
+    if (flush !== undefined && (this.batch === undefined || this.isReturned)) return flush.then(() => this.reply(body));
+    if (flush !== undefined) this.batch?.flushes.add(flush);
     this.reply(body);
   }
 
@@ -63,6 +70,12 @@ export class IncomingRequest {
   fail(error: PeerError): void {
     this.markReplied();
     this.sender.sendFailure(this, error);
+  }
+
+  /** As {@link IncomingRequest.fail}, but the handler may go on. Its reply is then dropped. */
+  returnWith(error: PeerError): void {
+    this.fail(error);
+    this.isReturned = true;
   }
 
   private markReplied(): void {
@@ -182,10 +195,10 @@ export function awaitingKey(deps: PrefetchDeps, method: Method, handler: Request
   };
 }
 
-/** How long the other requests of a batch wait for one whose key is being read. A healthy disk is faster. */
-const COLD_KEY_MS = 10;
-const COLD_KEY: PeerError = { code: 'not-ready', message: 'the key is being read from the disk', subcode: 'cold-key' };
-
+/**
+ * A request that is returned meanwhile is still served in its turn, since a later one must not miss its write. Only one
+ * with a deadline is dropped: it begins something, which its repetition would begin again.
+ */
 export function afterPrefetch(
   { clock, isStopped, peersKnowColdKeys }: PrefetchDeps,
   { hasDeadline, returnsColdKeys }: Method,
@@ -193,12 +206,12 @@ export function afterPrefetch(
   request: IncomingRequest,
   serve: () => void | Promise<void>,
 ): Promise<void> {
-  const mayReturn = returnsColdKeys && request.isInBatch && peersKnowColdKeys();
-  const timer = mayReturn ? clock.after(COLD_KEY_MS, () => request.fail(COLD_KEY)) : undefined;
+  const batch = returnsColdKeys && peersKnowColdKeys() ? request.batch : undefined;
+  if (batch !== undefined) batch.cold ??= new ColdRequests(batch.size, clock, isStopped);
+  batch?.cold?.add(request);
   return prefetch.then(() => {
-    timer?.cancel();
-    if (request.hasReplied) return;
-    if (isStopped() || (hasDeadline && clock.monotonicMs() >= request.deadlineMs))
+    batch?.cold?.delete(request);
+    if (isStopped() || (hasDeadline && (request.hasReplied || clock.monotonicMs() >= request.deadlineMs)))
       throw new StoreError('not-ready', 'the key was not read from the disk in time', { outcome: 'not_applied' });
     return serve();
   });

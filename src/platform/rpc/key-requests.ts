@@ -18,7 +18,7 @@ export interface KeyRequest extends StoredKey {
   readonly epoch: Epoch;
 }
 
-export interface KeyService<Request extends KeyRequest> {
+export interface KeyRequestService<Request extends KeyRequest> {
   /** `isBatch`: whether the message is one of `Method.batch`. Errors: DecodeError. */
   read(body: ByteReader, isBatch: boolean): readonly Request[];
   readonly serve: RequestHandler<Request>;
@@ -35,7 +35,7 @@ interface KeyRequestsDeps extends PrefetchDeps {
 export function keyRequestsHandler<Request extends KeyRequest>(
   deps: KeyRequestsDeps,
   method: Method,
-  { read, serve, readsKeys }: KeyService<Request>,
+  { read, serve, readsKeys }: KeyRequestService<Request>,
   isBatch: boolean,
 ): RequestHandler {
   const { store, views, logger } = deps;
@@ -45,13 +45,16 @@ export function keyRequestsHandler<Request extends KeyRequest>(
     isLater(request)
       ? inLaterView(views, request.epoch, incoming, () => serve(request, incoming))
       : serve(request, incoming);
-  const whenReady =
-    (bodyBytes: number): RequestHandler<Request> =>
-    (request, incoming) => {
-      const prefetch = isCold() ? store.prefetch(request.partition, request.key, bodyBytes) : undefined;
+  /** Any request that waits keeps the whole message in memory. It counts for the first. */
+  function whenReady(messageBytes: number): RequestHandler<Request> {
+    let uncountedBytes = messageBytes;
+    return (request, incoming) => {
+      const prefetch = isCold() ? store.prefetch(request.partition, request.key, uncountedBytes) : undefined;
       if (prefetch === undefined) return inView(request, incoming);
+      uncountedBytes = 0;
       return afterPrefetch(deps, method, prefetch, incoming, () => inView(request, incoming));
     };
+  }
   return (body, incoming) => {
     const start = body.position;
     let requests = read(body, isBatch);
@@ -60,7 +63,7 @@ export function keyRequestsHandler<Request extends KeyRequest>(
       // The message's buffer is reused after this call.
       const copy = Buffer.from(body.source.subarray(start));
       requests = read(new ByteReader(copy), isBatch);
-      handler = whenReady(copy.length / requests.length);
+      handler = whenReady(copy.length);
     }
     if (isBatch) {
       if (readsKeys) store.preload(requests);

@@ -23,7 +23,7 @@ export interface Method {
    * every healthy node, and waits for no third one.
    */
   readonly latencyOf: CallKind | undefined;
-  /** Its callers act on the subcode `cold-key`, so a batch need not wait for the disk. */
+  /** A batch may return a request that waits for the disk: see `./cold-requests.ts`. */
   readonly returnsColdKeys: boolean;
   /** Set if a request reads one stored key, which is then prefetched. Errors: DecodeError. */
   readonly keyOf: ((body: ByteReader) => { readonly partition: Partition; readonly key: ObjectKey }) | undefined;

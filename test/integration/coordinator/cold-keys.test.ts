@@ -1,7 +1,10 @@
 /** Whole nodes whose keys are not in memory, with a disk that takes as long as the test wants. */
+
 import { beforeEach, describe, expect, it } from 'vitest';
 import { objectKey, partition } from '../../../src/core/ids.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
+import { requestMethod } from '../../support/messages.ts';
+import { METHOD } from '../../support/methods.ts';
 import { errorOf, get, put, valuesOf } from '../../support/requests.ts';
 
 let cluster: InProcessCluster;
@@ -76,6 +79,41 @@ describe('a write whose key is cold', () => {
     await cluster.settle(Promise.all(results));
     expect(owners.filter(isStored)).toEqual(owners);
     expect(valuesOf(await cluster.settle(keysAt(node).get(get('cold', { r: 3 }))))).toEqual(['new']);
+  });
+});
+
+describe('an owner whose disk hangs', () => {
+  /** Writes the keys in one step. Only the third owner waits for its disk, for all keys but `hot`. */
+  async function replicate(keys: readonly string[]): Promise<void> {
+    faulting = owners.slice(2);
+    await cluster.pass(3000);
+    await cluster.settle(keysAt(owners[0]).get(get('hot', { r: 3 })));
+    hanging = faulting;
+    await cluster.settle(Promise.all(keysAt(owners[0]).writeAll(keys.map((key) => put(key, 'v')))));
+  }
+
+  it('still merges a returned write before a later request for its key', async () => {
+    await replicate(['cold', 'hot']);
+    cluster.loses = () => true;
+    await cluster.pass(100);
+    const read = keysAt(owners[2]).get(get('cold', { r: 1 }));
+    release();
+    expect(valuesOf(await cluster.settle(read))).toEqual(['v']);
+  });
+
+  it.each([
+    [2, ['a', 'b', 'hot']],
+    [0, ['a', 'b']],
+    [0, ['a', 'b', 'c', 'd', 'e', 'hot']],
+  ])('gets %i writes again of %j', async (count, keys) => {
+    let repeated = 0;
+    cluster.loses = (_, __, message) => {
+      repeated += Number(requestMethod(message) === METHOD.replicate);
+      return false;
+    };
+    await replicate(keys);
+    await cluster.pass(200);
+    expect(repeated).toBe(count);
   });
 });
 

@@ -188,7 +188,7 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
     name: 'no owner deletes a hidden entry',
     rule: 'attempts-end-together',
     file: 'replication/replica/partition/partition-replica.js',
-    find: 'hidden !== undefined &&',
+    find: 'deletion !== undefined &&',
     replace: 'false &&',
     test: ABANDONED,
   },

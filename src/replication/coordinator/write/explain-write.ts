@@ -33,7 +33,7 @@ export function explainWrite(
       sentMs,
       outcome: outcome && outcomeFor(member, outcome),
     }))
-    .filter(({ outcome }) => outcome?.kind !== 'reply' || outcome.reply.kind !== 'send alone');
+    .filter(({ outcome }) => outcome === undefined || !isRepeatedAlone(outcome));
   const requirements = requirementsOf(
     { total: write.w, owners: write.pw },
     view.servingOwnersOf(write.partition),
@@ -86,3 +86,7 @@ function writtenReplicas(owners: readonly NodeId[], outcome: AppliedWrite | Stor
   } else for (const { node, ms } of outcome.quorum.timings) note(node, { durableMs: roundedMs(ms) });
   return [...replicas.values()];
 }
+
+/** Such a message only precedes another one to the same node, and says nothing of the write. */
+const isRepeatedAlone = (outcome: WriteOutcome): boolean =>
+  outcome.kind === 'reply' ? outcome.reply.kind === 'send alone' : outcome.cause === 'cold-key';

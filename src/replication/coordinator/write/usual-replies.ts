@@ -46,7 +46,7 @@ export function outcomeFor(
 
 /**
  * If the node has returned the write because its key is cold, sends it there again in a message of its own, which may
- * wait for the disk. Nothing else has happened to the write. Undefined for any other outcome.
+ * wait for the disk. Undefined for any other outcome.
  */
 export function resentIfCold({ place }: Placed, outcome: WriteOutcome): Effect<WriteMessage, never> | undefined {
   if (outcome.kind !== 'failure' || outcome.cause !== 'cold-key') return undefined;
@@ -54,7 +54,7 @@ export function resentIfCold({ place }: Placed, outcome: WriteOutcome): Effect<W
 }
 
 function aloneWith<Message extends WriteMessage>(place: number, message: Message): Message {
-  return { ...message, entries: message.entries.filter((entry) => entry.place === place), isAlone: true };
+  return { ...message, entries: message.entries.filter((entry) => entry.place === place), hasColdKey: true };
 }
 
 /** The reply for a write, of the kind that the first write of its lane has got. */

@@ -101,8 +101,8 @@ function remote<Message extends SummaryMessage | StoreMessage | CopyMessage>(
 ): Pick<Channel<Message, WriteReplies>, 'encode' | 'call' | 'decode'> {
   return {
     encode: codec.encode,
-    call(to, body, timeoutMs, done, { entries: { length }, isAlone }) {
-      if (isAlone) batcher.callAlone(to, body, timeoutMs, done);
+    call(to, body, timeoutMs, done, { entries: { length }, hasColdKey }) {
+      if (hasColdKey) batcher.callAlone(to, body, timeoutMs, done);
       else if (length === 1) batcher.call(to, body, timeoutMs, done);
       else batcher.callAll(to, body, length, timeoutMs, done);
     },

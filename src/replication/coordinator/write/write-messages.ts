@@ -92,7 +92,7 @@ export type WriteMessage =
 
 interface RemoteMessage {
   /** Its key is cold at the receiver, so no other request may share the message. */
-  readonly isAlone?: boolean;
+  readonly hasColdKey?: boolean;
 }
 
 export interface SummaryMessage extends RemoteMessage {

@@ -4,7 +4,7 @@ import { type ByteReader, ByteWriter, DecodeError } from '../../../core/bytes.ts
 import { type DotSet, EMPTY_DOTS, runCount, subtract } from '../../../core/causality/dot-set.ts';
 import { type HintedWrites, readHinted, writeHinted } from '../../../core/causality/hinted-writes.ts';
 import type { RequestHandler } from '../../../platform/rpc/incoming.ts';
-import type { KeyService } from '../../../platform/rpc/key-requests.ts';
+import type { KeyRequestService } from '../../../platform/rpc/key-requests.ts';
 import { defineMethod } from '../../../platform/rpc/method.ts';
 import { readBlock } from '../messages/block.ts';
 import { readReadRequest } from '../messages/read.ts';
@@ -26,7 +26,13 @@ export interface HintHandlerDeps extends FallbackDeps {
   readonly admit: Admit;
 }
 
-export function hintService({ fallback, hints, store, admit, replicas }: HintHandlerDeps): KeyService<HintRequest> {
+export function hintService({
+  fallback,
+  hints,
+  store,
+  admit,
+  replicas,
+}: HintHandlerDeps): KeyRequestService<HintRequest> {
   const serve: RequestHandler<HintRequest> = (hint, request) => {
     admit('hint', hint);
     const sequence = fallback.storeHint(hint);

@@ -15,7 +15,7 @@ import type { EncodedReceipt } from '../../../core/versions/receipt.ts';
 import { crdtEntriesIn, statsOf, valuesIn } from '../../../core/versions/sibling-stats.ts';
 import type { Clock } from '../../../platform/contracts/ports.ts';
 import type { RequestHandler } from '../../../platform/rpc/incoming.ts';
-import type { KeyService } from '../../../platform/rpc/key-requests.ts';
+import type { KeyRequestService } from '../../../platform/rpc/key-requests.ts';
 import { defineMethod } from '../../../platform/rpc/method.ts';
 import type { PeerClocks } from '../../membership/failure-detection/peer-clocks.ts';
 import { SKEW_MS_MAX } from '../../membership/failure-detection/peer-clocks.ts';
@@ -142,7 +142,11 @@ export interface SummaryHandlerDeps {
 }
 
 /** A node that has just started waits until it may read, since a partial summary would leave the write unchecked. */
-export function summaryService({ summaries, servingState, clock }: SummaryHandlerDeps): KeyService<SummaryRequest> {
+export function summaryService({
+  summaries,
+  servingState,
+  clock,
+}: SummaryHandlerDeps): KeyRequestService<SummaryRequest> {
   const out = new ByteWriter();
   const reply: RequestHandler<SummaryRequest> = (asked, request) => {
     writeSummary(out.reset(), summaries.of(asked), isOperation(asked.purpose));

@@ -6,7 +6,7 @@ import { messageOf, StoreError } from '../../../platform/contracts/errors.ts';
 import type { Store } from '../../../platform/contracts/ports.ts';
 import type { Calls } from '../../../platform/rpc/calls.ts';
 import type { RequestHandler } from '../../../platform/rpc/incoming.ts';
-import type { KeyService } from '../../../platform/rpc/key-requests.ts';
+import type { KeyRequestService } from '../../../platform/rpc/key-requests.ts';
 import { defineMethod } from '../../../platform/rpc/method.ts';
 import { declined } from '../../../platform/rpc/transport/rejection.ts';
 import { storeErrorOf } from '../partition/record-errors.ts';
@@ -67,7 +67,7 @@ export function writeIngester({ replicas, store, admit }: IngestDeps): IngestWri
   };
 }
 
-export function replicateService(ingest: IngestWrite, replicas: Replicas): KeyService<ReplicateRequest> {
+export function replicateService(ingest: IngestWrite, replicas: Replicas): KeyRequestService<ReplicateRequest> {
   const lackingOf = ({ deltaClock, partition }: ReplicateRequest): DotSet =>
     deltaClock === undefined ? EMPTY_DOTS : subtract(deltaClock, replicas.of(partition).causalClock);
   const serve: RequestHandler<ReplicateRequest> = (write, request) => {

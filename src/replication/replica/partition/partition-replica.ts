@@ -304,8 +304,9 @@ export class PartitionReplica implements ReplicaKeys {
     let mine = this.container(key);
     // Without its dot in the clock, a sibling that is missing here would come back.
     if (!isSubset(dotsOf(mine), this.causalClock)) return { isChanged: false, blockedSinceMs: nowMs, hasValue: true };
-    const hidden = deletionOfHidden(mine.siblings, nowMs, isStable) ?? deletionOfExpiry(mine.siblings, isStable);
-    if (hidden !== undefined && this.writeAsOwner(key, hidden.covered, hidden.versions)) mine = this.container(key);
+    const deletion = deletionOfHidden(mine.siblings, nowMs, isStable) ?? deletionOfExpiry(mine.siblings, isStable);
+    if (deletion !== undefined && this.writeAsOwner(key, deletion.covered, deletion.versions))
+      mine = this.container(key);
     const { stored, owesWrite } = this.reduced(key, mine);
     const { siblings: live, blockedSinceMs } = withoutExpired(stored.siblings, lwwUntil, nowMs, isStable, hasTouches);
     const isChanged = !areSame(live, mine.siblings);
