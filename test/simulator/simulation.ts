@@ -258,7 +258,7 @@ export class Simulation {
     this.states.note(this.machines, this.tally);
   }
 
-  /** Undefined if the epoch was over before anybody looked. */
+  /** Undefined if no node has been in that epoch, or only one that has died in it. */
   stateAt(epoch: Epoch): ClusterState | undefined {
     this.noteStates();
     return this.states.byEpoch.get(epoch);
@@ -558,6 +558,8 @@ export class Simulation {
   }
 
   private logged(id: NodeId, level: string, message: string, fields: object): void {
+    // The node is about to leave a state, in which a request may have begun.
+    if (message === 'cluster state') this.noteStates();
     this.tally.note(`log: ${message}`);
     watchContents(this, id, message, fields);
     if ('reason' in fields && String(fields.reason).endsWith(' has ended'))
