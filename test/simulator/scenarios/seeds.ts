@@ -536,4 +536,9 @@ export const FALSE_ALARMS: readonly NamedRun[] = [
     file: '1439728471.json.gz',
     failsOn: '2985ddaf',
   },
+  {
+    name: 'The simulated operator never upgraded a replacement that the upgraded cluster had refused.',
+    file: '32427.json.gz',
+    failsOn: '4a63d382',
+  },
 ];

@@ -263,6 +263,11 @@ export class Machine {
       );
   }
 
+  /** A restart upgrades it. */
+  get runsPreviousRelease(): boolean {
+    return this.options.startsAsPrevious === true && this.lives === 1;
+  }
+
   /** `silently`: no peer is told by its system. */
   crash(power: boolean, silently: boolean): void {
     if (this.life === undefined) return;
@@ -319,7 +324,7 @@ export class Machine {
       this.disk,
     );
     if (!this.options.remembersWrites) store.takeLogged();
-    const protocol = this.options.startsAsPrevious && this.lives === 1 ? PROTOCOL_VERSION_MIN : PROTOCOL_VERSION;
+    const protocol = this.runsPreviousRelease ? PROTOCOL_VERSION_MIN : PROTOCOL_VERSION;
     const node: Node = createNode(config, this.id, {
       ...{ clock, logger, store, hash64, checksum32, tokenMacs },
       random,

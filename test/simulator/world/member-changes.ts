@@ -6,6 +6,7 @@ import type { Ledger } from '../ledger.ts';
 import type { Fault } from '../planning/plan.ts';
 import type { Simulation } from '../simulation.ts';
 import type { Machine } from './machine.ts';
+import { isUpgraded } from './upgrade.ts';
 import { LABEL } from './world.ts';
 
 /** What an operator tries has taken effect by then, or never will. */
@@ -92,6 +93,8 @@ export class MemberChanges {
   /** With an empty folder, if that of a former member is there. */
   private introduce(machine: Machine): void {
     if (machine.hasLeft) machine.begin();
+    // An upgraded cluster refuses it, and tells the operator to upgrade it.
+    if (machine.runsPreviousRelease && isUpgraded(this.simulation)) machine.crash(false, false);
     if (!machine.isHeldDown) machine.start();
   }
 
