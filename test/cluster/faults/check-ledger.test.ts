@@ -38,6 +38,16 @@ describe('an acknowledged put that is gone', () => {
     expect(found([write('a', 0), write('b', 10)], ['b'])).toEqual(['lost']);
   });
 
+  it('may have lost its race with a blind delete, unless it was read after that', () => {
+    const readFrom = ['n1', 'n2'];
+    const put = blind('a', 10, { readFrom });
+    const deleteAt = (startMs: number) => remove('d', startMs, [], { isBlind: true, readFrom });
+    expect(found([put, deleteAt(12)], [], [read(20)])).toEqual([]);
+    expect(found([put, deleteAt(12)], [], [read(20, 'a')])).toEqual(['lost']);
+    expect(found([put, deleteAt(0)], [])).toEqual(['lost']);
+    expect(found([write('a', 10), deleteAt(12)], [])).toEqual(['lost']);
+  });
+
   it('is lost when only some nodes still show it', () => {
     const showings = [showing('n1', 'a'), showing('n2')];
     expect(checkKey(history([write('a', 0)]), showings, LATE_MS).map(({ kind }) => kind)).toEqual([

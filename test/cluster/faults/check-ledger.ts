@@ -8,9 +8,8 @@
  * What it has *replaced* is known by the context that its client sent or, when it was blind, by the one in its answer.
  * An unknown write has no answer, and contexts call it by a name that nobody was told. So where one of the two is
  * unknown, a blind write *may* have replaced another one, unless it had ended before that one began. The
- * same holds between two blind puts that have read, since the higher one wins without covering the other, and for a
- * put that the previous release has hedged, which has further dots. A hedged blind put may get its answer from an owner
- * that had the first copy already: that answer names nothing that it has replaced.
+ * same holds between two blind writes that have read, since the higher one wins without covering the other. But a
+ * delete has not won if a strict read has shown the put after it.
  *
  * A write *counts* among some values when it is one of them, when a delete has or may have replaced it, or when a put
  * that has or may have replaced it counts. Of the writes of one key that were not refused:
@@ -113,10 +112,12 @@ class KeyJudge {
   /** The latest first: they excuse the most. */
   private readonly blind: readonly Write[];
   private readonly replacedBy = new Map<string, Write[]>();
+  /** When the last strict read that has shown a value began. */
+  private readonly lastShownMs = new Map<string, number>();
   private readonly standing: readonly Standing[];
 
   constructor(
-    { writes }: KeyHistory,
+    { writes, reads, isStrict }: KeyHistory,
     private readonly lateMs: number,
   ) {
     const taken = writes.filter(({ outcome }) => outcome !== 'refused');
@@ -125,6 +126,8 @@ class KeyJudge {
     for (const write of taken) {
       for (const id of write.replaced) this.replacedBy.set(id, [...(this.replacedBy.get(id) ?? []), write]);
     }
+    for (const { shown, startMs } of isStrict ? reads : [])
+      for (const id of shown) this.lastShownMs.set(id, Math.max(startMs, this.lastShownMs.get(id) ?? startMs));
     this.standing = this.standings(taken.filter(isAcknowledged).sort((a, b) => a.endMs - b.endMs));
   }
 
@@ -211,9 +214,18 @@ class KeyJudge {
   /** Those that have replaced it, and those that may have. */
   private replacing(write: Write): readonly Write[] {
     const mayHave = this.blind.filter(
-      (other) => other !== write && !isToldOf(other, write) && this.endOf(other) > write.startMs,
+      (other) =>
+        other !== write &&
+        !isToldOf(other, write) &&
+        this.endOf(other) > write.startMs &&
+        !this.hasOutlasted(write, other),
     );
     return [...(this.replacedBy.get(write.id) ?? []), ...mayHave];
+  }
+
+  private hasOutlasted(write: Write, other: Write): boolean {
+    const shownMs = this.lastShownMs.get(write.id) ?? Number.NEGATIVE_INFINITY;
+    return other.kind === 'delete' && isAcknowledged(other) && isAcknowledged(write) && shownMs > other.endMs;
   }
 
   private endOf(write: Write): number {
@@ -229,8 +241,7 @@ function isAcknowledged(write: Write): write is Acknowledged {
 
 /** Whether the answer to the blind write says if it has replaced the other one. */
 function isToldOf(blind: Write, other: Write): boolean {
-  const isRanked = ({ kind, isBlind, readFrom = [] }: Write): boolean =>
-    kind === 'put' && isBlind && readFrom.length > 0;
+  const isRanked = ({ isBlind, readFrom = [] }: Write): boolean => isBlind && readFrom.length > 0;
   const mayWin = isRanked(blind) && isRanked(other);
   return isAcknowledged(blind) && isAcknowledged(other) && !mayWin;
 }
