@@ -9,7 +9,7 @@ import { type ThrottledFlow, ThrottledFlows } from './throttled-flows.ts';
 const STEP_MS = 10_000;
 const STEPS_MAX = 360;
 
-/** Each operation of a batch counts as one request, a rejected batch as one write. A listing is one read. */
+/** Each operation of a batch counts as one request, a rejected batch as one write unless it is shared. A listing is one read. */
 export type RequestKind = 'reads' | 'writes';
 
 /** `missed`: the node was overloaded, or missed the deadline. `failed`: another error of the store. */

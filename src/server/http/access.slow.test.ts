@@ -225,9 +225,11 @@ describe('a closed cluster', () => {
     const responded = (response.json() as { items: { status: number; error?: object }[] }).items;
     expect(responded.map(({ status }) => status)).toEqual([200, 403, 403, 403, 204, 403]);
     expect(responded[1]?.error).toEqual({
+      title: 'Forbidden',
       code: 'forbidden',
       detail: 'the token lacks the right: write carts/eu/7',
       outcome: 'not_applied',
+      retryable: false,
     });
     const other = [...bearer(tokenFor('write products')), 'Content-Type: application/json'];
     const rejected = await http.request('POST', '/v1/batch/carts', other, JSON.stringify({ items: items.slice(0, 2) }));

@@ -1,4 +1,5 @@
 import type { BackupStream } from '../../features/backups/backup-source.ts';
+import { sharingAnnouncement } from '../../platform/contracts/sharing.ts';
 import { TickQueue } from '../../platform/scheduling/tick-queue.ts';
 import type { Bearer } from '../serving/guard.ts';
 import type { WritePiece } from '../serving/piece-write.ts';
@@ -37,11 +38,13 @@ export class HttpContext extends Service<HttpOptions> {
   readonly feeds = new Set<RequestContext>();
   /** The results that all streamed batches hold back. They also count in `budget`. */
   heldResultBytes = 0;
+  private readonly sharing: string;
   private hasBeenReady = false;
   private creationTag: string | undefined;
 
   constructor(options: HttpOptions) {
     super(options);
+    this.sharing = sharingAnnouncement(options.limits.requestTimeoutMs);
     this.originPolicy = new OriginPolicy(options);
     this.writeThrottle = new WriteThrottle(options.clock, options.writeRate);
     this.metrics = new HttpMetrics(options.metrics, () => ({
@@ -66,6 +69,8 @@ export class HttpContext extends Service<HttpOptions> {
     const headers = [
       'Quorate-Node',
       this.options.node,
+      'Quorate-Sharing',
+      this.sharing,
       'Cache-Control',
       'no-cache',
       'X-Content-Type-Options',

@@ -33,7 +33,8 @@ function finish(http: HttpContext, ctx: RequestContext): void {
   const tookMs = nowMs - ctx.startedMs;
   http.metrics.count(ctx.method, status, tookMs);
   const kind = kindOf(ctx, status);
-  if (kind !== undefined) http.api.requests.count(kind, outcomeOf(status), tookMs, nowMs);
+  for (let left = ctx.standsFor?.count ?? 1; kind !== undefined && left > 0; left--)
+    http.api.requests.count(kind, outcomeOf(status), tookMs, nowMs);
   http.inFlight--;
   http.setAwaitsClient(ctx, false);
   // A quick failure says nothing about how long requests take.
@@ -43,13 +44,13 @@ function finish(http: HttpContext, ctx: RequestContext): void {
 }
 
 /** For the statistics. Feeds and reads of collections do not count. Batches count by item, unless rejected whole. */
-function kindOf({ method, area }: RequestContext, status: number): RequestKind | undefined {
+function kindOf({ method, area, standsFor }: RequestContext, status: number): RequestKind | undefined {
   if (area === 'kv' || area === 'types') {
     if (method === 'PUT' || method === 'DELETE' || method === 'POST' || method === 'PATCH') return 'writes';
     return method === 'GET' || method === 'HEAD' ? 'reads' : undefined;
   }
   if (area === 'collections') return method === 'PUT' || method === 'POST' ? 'writes' : undefined;
-  return area === 'batch' && isStoreFailure(status) ? 'writes' : undefined;
+  return area === 'batch' && isStoreFailure(status) ? (standsFor?.kind ?? 'writes') : undefined;
 }
 
 /** Whether the response is an error of the store: it failed, or was overloaded. Other errors are the request's own. */

@@ -1,64 +1,34 @@
 import { Hono } from 'hono';
 import { invariant } from '../../../core/invariant.ts';
 import { quorumProblem } from '../../../core/quorum/quorum-spec.ts';
-import { withExactNumbers } from '../../../core/text/exact-json.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import { batchDemand, FEW_KEYS_MAX, smallBatchDemand } from '../../serving/admission/demand.ts';
 import { longestWaitMs } from '../../serving/admission/work-kinds.ts';
 import { OPERATION_BYTES } from '../../serving/operation-window.ts';
-import { bucketTtlHeaders, lastWriteWinsHeaders } from '../data/kv-response.ts';
+import { bucketTtlHeaders } from '../data/kv-response.ts';
 import { type Environment, nodeHandler } from '../environment.ts';
 import type { HttpContext } from '../http-context.ts';
-import { BATCH_ITEMS_MAX, batchBytesMax, batchValuesMax } from '../http-limits.ts';
+import { batchBytesMax, batchValuesMax } from '../http-limits.ts';
 import { allow } from '../middleware/allow.ts';
-import { readMessagePack } from '../request/message-pack.ts';
 import { batchParameters } from '../request/query-parameters.ts';
-import { collectBody, parseJson, withoutBom } from '../request/request-body.ts';
+import { collectBody } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import type { RequestHeaders } from '../request/request-headers.ts';
 import { badHeader, rejectContentEncoding } from '../request/request-headers.ts';
 import { BATCH_PREFIX, decodeBucket } from '../request/request-target.ts';
 import { backlogCheck, defaultTimeoutMs, takeTurn } from '../request/request-turn.ts';
 import { rejectConditionalWrite } from '../request/write-condition.ts';
-import {
-  JSON_TYPE,
-  LINES_TYPE,
-  MESSAGE_PACK_TYPE,
-  prefersExactJson,
-  siblingNeedsJson,
-} from '../response/representations.ts';
-import { sendBytes } from '../response/response.ts';
-import { type BatchItem, isMapUpdate, readItems, withExactOperation } from './batch-items.ts';
+import { LINES_TYPE } from '../response/representations.ts';
+import { type BatchFormat, JSON_FORMAT, MESSAGE_PACK } from './batch-format.ts';
+import { type BatchItem, readItems } from './batch-items.ts';
+import { sendOutcomes, ValueRoom } from './batch-response.ts';
 import { BatchRunner } from './batch-runner.ts';
 import { streamLines } from './batch-stream.ts';
-import {
-  batchJson,
-  batchMessagePack,
-  type ItemOutcome,
-  redacted,
-  valueBytesOf,
-  withoutValues,
-} from './item-outcome.ts';
+import { type ItemOutcome, withoutValues } from './item-outcome.ts';
+import { serveShared } from './shared-batch.ts';
 
 /** Encoding the response to more items is long work. They are also worth sorting: a partition then has several. */
 const SMALL_BATCH_ITEMS = 128;
-
-interface Format {
-  readonly type: string;
-  read(body: Buffer, valuesMax: number): readonly unknown[];
-  write(outcomes: readonly ItemOutcome[]): Buffer;
-}
-
-const JSON_FORMAT: Format = {
-  type: JSON_TYPE,
-  read: jsonItems,
-  write: batchJson,
-};
-const MESSAGE_PACK: Format = {
-  type: MESSAGE_PACK_TYPE,
-  read: (body, valuesMax) => itemsOf(readMessagePack(body, valuesMax)),
-  write: batchMessagePack,
-};
 
 /** The token must allow each item: `BatchRunner` checks that. */
 export const batchRoutes = new Hono<Environment>().post('/v1/batch/:bucket', allow('token'), nodeHandler(serve));
@@ -73,11 +43,13 @@ async function serve(http: HttpContext, ctx: RequestContext): Promise<void> {
   rejectContentEncoding(ctx.headers, 'bodies');
   const type = (ctx.headers.contentType ?? '').replace(/\s*;.*/s, '').toLowerCase();
   const runner = new BatchRunner(http, ctx, bucket, parameters);
-  if (type === LINES_TYPE) return streamLines(runner);
+  if (type === LINES_TYPE && !parameters.isShared) return streamLines(runner);
   const format = [JSON_FORMAT, MESSAGE_PACK].find((known) => known.type === type);
-  if (format !== undefined) return serveBatch(runner, format);
-  const types = `${JSON_FORMAT.type}, ${MESSAGE_PACK.type} or ${LINES_TYPE}`;
-  throw new StoreError('unsupported-media-type', `a batch must be ${types}`, { field: 'Content-Type' });
+  if (format !== undefined) return parameters.isShared ? serveShared(runner, format) : serveBatch(runner, format);
+  const expected = parameters.isShared
+    ? `a shared request must be ${JSON_FORMAT.type} or ${MESSAGE_PACK.type}`
+    : `a batch must be ${JSON_FORMAT.type}, ${MESSAGE_PACK.type} or ${LINES_TYPE}`;
+  throw new StoreError('unsupported-media-type', expected, { field: 'Content-Type' });
 }
 
 /** Ignoring these headers would break retry detection or overwrite values. */
@@ -105,11 +77,12 @@ function checkQuorums(http: HttpContext, bucket: string, { r, pr, w, pw }: Retur
   check('w', w, pw);
 }
 
-async function serveBatch(runner: BatchRunner, format: Format): Promise<void> {
+async function serveBatch(runner: BatchRunner, format: BatchFormat): Promise<void> {
   const { http, ctx, bucket, parameters } = runner;
   const { limits, clock } = http.options;
-  const bytesMax = batchBytesMax(limits);
-  const body = await collectBody(http, ctx, bytesMax, { checkLoad: backlogCheck(http, bucket, batchDemand) });
+  const body = await collectBody(http, ctx, batchBytesMax(limits), {
+    checkLoad: backlogCheck(http, bucket, batchDemand),
+  });
   const arrivedMs = clock.monotonicMs();
   runner.placeMs = arrivedMs;
   const sent = await parseInTurn(runner, format, body);
@@ -121,27 +94,20 @@ async function serveBatch(runner: BatchRunner, format: Format): Promise<void> {
     await waitForDisk(http, ctx, body.length, arrivedMs + waitMsMax - clock.monotonicMs());
   }
   const ofBucket = items.some(({ change }) => change === undefined) ? bucketTtlHeaders(http, bucket) : [];
-  const running = runAll(runner, items, defaultMs + ctx.deadline.extensionSince(arrivedMs, ctx), bytesMax);
+  const running = runAll(runner, items, defaultMs + ctx.deadline.extensionSince(arrivedMs, ctx));
   ctx.permit?.release();
   const done = await running;
   const failed = done.find((outcome) => outcome.kind === 'failed');
   http.api.slowBulk.noteBatch(bucket, items.length, arrivedMs, failed?.error.code);
   if (items.length > SMALL_BATCH_ITEMS) await http.tickBudget.nextStep();
-  const rejection = http.guard?.rejection(ctx);
-  const outcomes = rejection === undefined ? done : done.map((outcome) => redacted(outcome, rejection));
-  const { type, write } = prefersExactJson(ctx.headers.accept, outcomes, needsJson) ? JSON_FORMAT : format;
-  const headers = [...http.newHeaders(), ...ofBucket, 'Content-Type', type];
-  if (outcomes.some(({ kind }) => kind === 'read')) headers.push(...lastWriteWinsHeaders(http, bucket));
-  const epoch = epochOf(outcomes);
-  if (epoch > 0) headers.push('Quorate-Epoch', String(epoch));
-  sendBytes(ctx, 200, headers, write(outcomes));
+  sendOutcomes(runner, format, done, ofBucket);
 }
 
 /**
  * Only parsing shows whether a short body has few keys. One that has more waits again, as bulk work, and is parsed
  * again then: its items would take far more memory meanwhile than its bytes do.
  */
-async function parseInTurn(runner: BatchRunner, format: Format, body: Buffer): Promise<readonly unknown[]> {
+async function parseInTurn(runner: BatchRunner, format: BatchFormat, body: Buffer): Promise<readonly unknown[]> {
   const { http, ctx, bucket, parameters } = runner;
   const parse = () => format.read(body, batchValuesMax(http.options.limits));
   const small = smallBatchDemand(bucket, body.length);
@@ -167,60 +133,11 @@ async function waitForDisk(http: HttpContext, ctx: RequestContext, bytes: number
   throw new StoreError('overloaded', 'batches outpace the disk', details);
 }
 
-const needsJson = (outcome: ItemOutcome): boolean =>
-  outcome.kind !== 'failed' && outcome.result.siblings?.some(siblingNeedsJson) === true;
-
-/** The latest epoch in which an item was served; 0 if none was. */
-function epochOf(outcomes: readonly ItemOutcome[]): number {
-  let latest = 0;
-  for (const outcome of outcomes) if (outcome.kind !== 'failed') latest = Math.max(latest, outcome.result.quorum.epoch);
-  return latest;
-}
-
-function jsonItems(body: Buffer, valuesMax: number): readonly unknown[] {
-  const batch = parseJson(body, 'body', valuesMax);
-  const items = itemsOf(batch);
-  if (!items.some(isMapUpdate)) return items;
-  const exact = itemsOf(withExactNumbers(batch, withoutBom(body).toString()));
-  return items.map((item, i) => withExactOperation(item, exact[i]));
-}
-
-function itemsOf(batch: unknown): readonly unknown[] {
-  if (typeof batch !== 'object' || batch === null || Array.isArray(batch))
-    throw new StoreError('bad-body', 'the body: expected {"items":[...]}');
-  const other = Object.keys(batch).find((name) => name !== 'items');
-  if (other !== undefined) throw new StoreError('bad-body', `${other}: a batch has only items`, { field: other });
-  const items = 'items' in batch ? batch.items : undefined;
-  if (Array.isArray(items) && items.length <= BATCH_ITEMS_MAX) return items;
-  throw new StoreError('bad-body', `items: expected a list of at most ${BATCH_ITEMS_MAX}`, { field: 'items' });
-}
-
-function runAll(
-  runner: BatchRunner,
-  items: readonly BatchItem[],
-  defaultMs: number,
-  valueBytesMax: number,
-): Promise<readonly ItemOutcome[]> {
+function runAll(runner: BatchRunner, items: readonly BatchItem[], defaultMs: number): Promise<readonly ItemOutcome[]> {
   if (items.length === 0) return Promise.resolve([]);
   const outcomes: ItemOutcome[] = new Array(items.length);
   let left = items.length;
-  let valueBytes = 0;
-  /** If the values do not fit into the response, only their item fails: others may be applied writes. */
-  const fitted = (outcome: ItemOutcome): ItemOutcome => {
-    const bytes = valueBytesOf(outcome);
-    if (bytes === 0) return outcome;
-    try {
-      if (valueBytes > 0 && valueBytes + bytes > valueBytesMax) {
-        throw new StoreError('overloaded', `the values of one response exceed ${valueBytesMax} bytes: request fewer`);
-      }
-      runner.http.budget.takeMore(runner.ctx, bytes);
-    } catch (error) {
-      if (!(error instanceof StoreError)) throw error;
-      return withoutValues(outcome, error);
-    }
-    valueBytes += bytes;
-    return outcome;
-  };
+  const room = new ValueRoom(runner);
   const keys = items.map(({ key }) => key);
   const order = keys.length > SMALL_BATCH_ITEMS ? runner.http.api.keys.servingOrder(runner.bucket, keys) : keys.keys();
   return new Promise((resolve) => {
@@ -228,7 +145,9 @@ function runAll(
       const item = items[index];
       invariant(item !== undefined, 'the order has the indexes of the items');
       runner.run(item, defaultMs, (outcome) => {
-        outcomes[index] = fitted(outcome);
+        // If the values do not fit into the response, only their item fails: others may be applied writes.
+        const error = room.take(outcome);
+        outcomes[index] = error === undefined ? outcome : withoutValues(outcome, error);
         if (--left === 0) resolve(outcomes);
       });
     }

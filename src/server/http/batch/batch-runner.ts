@@ -64,6 +64,8 @@ export class BatchRunner {
 
   private queue(running: RunningItem): void {
     const { http, bucket, admittedKeys, parameters } = this;
+    // A shared request was admitted for all its items.
+    if (parameters.isShared) return running.start(undefined, http.options.clock.monotonicMs());
     const { change } = running.item;
     if (change?.kind === 'patch')
       return this.schedule([running], patchDemand(bucket, admittedKeys, change.text.length, http.api.keys));
@@ -143,7 +145,7 @@ class RunningItem {
   }
 
   /** `fromMs`: until when the client was known to be waiting, since the item was queued. */
-  start(permit: SharedPermit, queuedMs: number, fromMs: number): void {
+  start(permit: SharedPermit | undefined, queuedMs: number, fromMs = queuedMs): void {
     this.permit = permit;
     this.queuedMs = queuedMs;
     const { http, bucket } = this.runner;

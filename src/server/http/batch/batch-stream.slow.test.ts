@@ -74,8 +74,11 @@ describe('a streamed batch', () => {
     send('{"op":', { op: 'get' }, { op: 'put', key: 'k', value: 'v'.repeat(11) }, 'x'.repeat(17 * 1024 * 1024), good);
     send(`[${'{},'.repeat(600_000)}{}]`);
     outgoing.end();
-    expect(await next()).toEqual({ status: 400, error: { code: 'bad-body', detail: 'the line is not valid JSON' } });
-    expect(await next()).toEqual({ status: 400, error: { code: 'bad-key', detail: 'key: the key is empty' } });
+    expect(await next()).toMatchObject({
+      status: 400,
+      error: { code: 'bad-body', detail: 'the line is not valid JSON' },
+    });
+    expect(await next()).toMatchObject({ status: 400, error: { code: 'bad-key', detail: 'key: the key is empty' } });
     expect(await next()).toMatchObject({ status: 413, error: { code: 'value-too-large' } });
     expect(await next()).toMatchObject({ status: 413, error: { code: 'value-too-large' } });
     expect(await next()).toMatchObject({ status: 404 });

@@ -178,8 +178,20 @@ describe('a batch', () => {
         { op: 'put', key: 'k', value: '' },
       ]),
     ).toEqual([
-      { status: 504, error: { code: 'quorum-not-met', detail: 'too few', outcome: 'unknown' } },
-      { status: 503, error: { code: 'quorum-impossible', detail: 'nobody' } },
+      {
+        status: 504,
+        error: {
+          code: 'quorum-not-met',
+          detail: 'too few',
+          outcome: 'unknown',
+          title: 'Write quorum not met',
+          retryable: true,
+        },
+      },
+      {
+        status: 503,
+        error: { code: 'quorum-impossible', detail: 'nobody', title: expect.any(String), retryable: true },
+      },
       { status: 204, context: expect.any(String) },
     ]);
   });

@@ -4,10 +4,10 @@ import { stringifyExact } from '../../../core/text/exact-json.ts';
 import { OutOfBounds } from '../../../features/linearizable/requests/precondition-failed.ts';
 import type { StoreError } from '../../../platform/contracts/errors.ts';
 import { jsonValue } from '../../../platform/encoding/json-value.ts';
-import { binaryValue, packDocument } from '../../../platform/encoding/message-pack.ts';
 import type { GetResult, WriteResult } from '../../../replication/coordinator/api.ts';
 import { siblingFields, type ValueFields, versionFields } from '../../../replication/coordinator/sibling-json.ts';
-import { PROBLEMS } from '../response/response.ts';
+import { readReport, writeReport } from '../data/kv-response.ts';
+import { PROBLEMS, problemFields, retryAfterS } from '../response/response.ts';
 
 export type ItemOutcome = (
   | { readonly kind: 'read'; readonly result: GetResult }
@@ -20,18 +20,6 @@ export type ItemOutcome = (
 
 const NO_SIBLINGS: readonly never[] = [];
 const NOT_FOUND = { code: 'not-found', detail: 'the key does not exist' };
-
-export function batchJson(outcomes: readonly ItemOutcome[]): Buffer {
-  return Buffer.from(stringifyExact({ items: outcomes.map((outcome) => itemResponse(outcome, jsonValue)) }));
-}
-
-/** Fencing tokens exceed 32 bits, so msgpackr writes them as floats unless they are BigInts. */
-export function batchMessagePack(outcomes: readonly ItemOutcome[]): Buffer {
-  const items = outcomes.map((outcome) => itemResponse(outcome, binaryValue));
-  return packDocument({
-    items: items.map((item) => ('fence' in item ? { ...item, fence: BigInt(Number(item.fence)) } : item)),
-  });
-}
 
 export function lineOf(outcome: ItemOutcome): string {
   return `${stringifyExact(itemResponse(outcome, jsonValue))}\n`;
@@ -64,23 +52,9 @@ export function redacted(outcome: ItemOutcome, rejection: StoreError): ItemOutco
 }
 
 /** An item's response, with the status of an equivalent single request. */
-function itemResponse(outcome: ItemOutcome, valueFields: ValueFields): object {
-  if (outcome.kind === 'failed') {
-    const { code, message: detail, details } = outcome.error;
-    const { outcome: writeOutcome, operation, failed, pending, explain } = details;
-    const nodes = { ...(failed && { failed }), ...(pending && { pending }) };
-    const counter = outcome.error instanceof OutOfBounds && outcome.error.current;
-    const error = {
-      code,
-      detail,
-      ...(writeOutcome && { outcome: writeOutcome }),
-      ...(operation !== undefined && { operation }),
-      ...nodes,
-      ...(counter && { present: versionFields(counter, jsonValue) }),
-      ...(explain && { explain }),
-    };
-    return { status: PROBLEMS[code].status, ...outcome.fencing, error };
-  }
+export function itemResponse(outcome: ItemOutcome, valueFields: ValueFields): object {
+  if (outcome.kind === 'failed')
+    return { status: PROBLEMS[outcome.error.code].status, ...outcome.fencing, error: itemError(outcome.error) };
   const { siblings = NO_SIBLINGS, explanation: explain } = outcome.result;
   // Most items end here, before any spread.
   if (outcome.kind === 'written' && siblings.length === 0 && explain === undefined && outcome.result.context !== '')
@@ -94,4 +68,18 @@ function itemResponse(outcome: ItemOutcome, valueFields: ValueFields): object {
   if (first === undefined) return { status: 204, ...context };
   if (siblings.length === 1) return { status: 200, ...context, ...versionFields(first, valueFields) };
   return { status: 300, ...context, siblings: siblings.map((sibling) => siblingFields(sibling, valueFields)) };
+}
+
+/** The fields of a single request's problem document, and its `Retry-After`. */
+function itemError(error: StoreError): object {
+  const counter = error instanceof OutOfBounds ? error.current : undefined;
+  const present = counter && versionFields(counter, jsonValue);
+  const fields = { ...problemFields(error), present, retryAfter: retryAfterS(error) };
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
+}
+
+/** What `Quorate-Quorum` would say in the response to a single request. */
+export function quorumOf(outcome: ItemOutcome): { readonly quorum: string } | undefined {
+  if (outcome.kind === 'failed') return undefined;
+  return { quorum: outcome.kind === 'read' ? readReport(outcome.result) : writeReport(outcome.result) };
 }

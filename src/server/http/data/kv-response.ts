@@ -35,7 +35,7 @@ export function respondToRead(http: HttpContext, ctx: RequestContext, bucket: st
   const headers = http.newHeaders();
   const { siblings, quorum } = result;
   const { accept, ifNoneMatch } = ctx.headers;
-  addQuorumHeaders(headers, result.context, `r=${reportedQuorum(quorum)}; hedged=${quorum.hedged}`, quorum);
+  addQuorumHeaders(headers, result.context, readReport(result), quorum);
   headers.push(...lastWriteWinsHeaders(http, bucket));
   if (siblings.length === 0) return sendNotFound(ctx, headers, result);
   if (result.explanation !== undefined) return sendJson(ctx, headers, result.explanation);
@@ -63,7 +63,7 @@ export function respondToWrite(http: HttpContext, ctx: RequestContext, result: W
   const { quorum } = result;
   const isVisible = result.siblings !== undefined && http.guard?.rejection(ctx) === undefined;
   const siblings = (isVisible && result.siblings) || [];
-  addQuorumHeaders(headers, result.context, `w=${reportedQuorum(quorum)}; durable=${result.durable}`, quorum);
+  addQuorumHeaders(headers, result.context, writeReport(result), quorum);
   if (location !== undefined) headers.push('Location', location);
   if (result.written !== undefined && siblings.length === 0) headers.push(...fencingHeaders(http, result.written));
   if (result.isValueLost) headers.push('Quorate-Value-Lost', 'true');
@@ -99,6 +99,11 @@ function preferredForm(accept: string | undefined): Representation | undefined {
   if (type === undefined) return undefined;
   return type === MULTIPART_TYPE ? 'multipart' : 'json';
 }
+
+/** The value of `Quorate-Quorum`. */
+export const readReport = ({ quorum }: GetResult): string => `r=${reportedQuorum(quorum)}; hedged=${quorum.hedged}`;
+export const writeReport = ({ quorum, durable }: WriteResult): string =>
+  `w=${reportedQuorum(quorum)}; durable=${durable}`;
 
 function reportedQuorum({ owners, fallbacks, readFallbacks = 0, required }: QuorumReport): string {
   return `${owners + fallbacks}/${required}; owners=${owners}; fallbacks=${Math.max(fallbacks, readFallbacks)}`;

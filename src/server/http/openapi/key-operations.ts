@@ -27,6 +27,7 @@ import {
 } from './key-schemas.ts';
 import type { Operation, OperationResponse } from './operation.ts';
 import {
+  BATCH_QUERY,
   BUCKET_TTL_HEADERS,
   CONDITION_HEADERS,
   CONTEXT_HEADERS,
@@ -261,7 +262,7 @@ const BATCHES: Operation = {
   summary: 'Run many operations in one request',
   description: 'A batch is not a transaction: each item succeeds or fails by itself, and needs its own right.',
   right: 'token',
-  query: { ...COUNTER_QUERY, ...READ_QUERY },
+  query: BATCH_QUERY,
   headers: { ...RETRY_AGE_HEADERS, ...TRACE_HEADERS },
   body: { [JSON_TYPE]: BATCH, [LINES_TYPE]: BATCH_ITEM, [MESSAGE_PACK_TYPE]: BYTES },
   responses: {

@@ -228,17 +228,14 @@ export const ITEM_RESULT = z
     ...version.partial().shape,
     siblings: siblings.optional(),
     explain: EXPLANATION.optional(),
-    error: PROBLEM.pick({
-      code: true,
-      detail: true,
-      outcome: true,
-      operation: true,
-      failed: true,
-      pending: true,
-      present: true,
-      explain: true,
-    }).optional(),
+    quorum: text.optional().describe('In a shared request: as `Quorate-Quorum`.'),
+    error: PROBLEM.omit({ type: true, status: true, instance: true })
+      .partial({ title: true, retryable: true })
+      .extend({ retryAfter: z.int().optional().describe('As `Retry-After`.') })
+      .optional(),
   })
   .meta({ id: 'ItemResult' });
 
-export const BATCH_RESULT = z.object({ items: z.array(ITEM_RESULT) }).meta({ id: 'BatchResult' });
+const OMITTED = z.object({ omitted: z.literal(true).describe('In a shared request: send this get alone.') });
+
+export const BATCH_RESULT = z.object({ items: z.array(z.union([ITEM_RESULT, OMITTED])) }).meta({ id: 'BatchResult' });

@@ -69,6 +69,12 @@ export const COUNTER_QUERY = {
   keepttl: flag('An existing counter keeps its expiry: `ttl` applies only to a new one. Only in linearizable buckets.'),
 };
 
+export const BATCH_QUERY = {
+  ...COUNTER_QUERY,
+  ...READ_QUERY,
+  shared: flag('The items stand for single requests, and are admitted like those. A slow get may be omitted.'),
+};
+
 const { w, pw, sloppy, ttl, expires } = EXPIRING_QUERY;
 export const TOUCH_QUERY = { ttl, expires, r: READ_QUERY.r, w, pw, sloppy, timeout };
 

@@ -16,7 +16,8 @@ const COUNTER_NAMES = [...PUT_NAMES, 'keepttl'];
 const PIECE_NAMES = PUT_NAMES.filter((name) => name !== 'r' && name !== 'returnvalue');
 const TOUCH_NAMES = ['ttl', 'expires', 'r', 'w', 'pw', 'sloppy', 'timeout'];
 const PATCH_NAMES = [...TOUCH_NAMES, 'returnvalue'];
-const BATCH_NAMES = ['r', 'pr', 'w', 'pw', 'sloppy', 'timeout', 'ttl', 'expires', 'returnvalue', 'explain', 'keepttl'];
+const QUORUM_NAMES = ['r', 'pr', 'w', 'pw', 'sloppy', 'timeout'];
+const BATCH_NAMES = [...QUORUM_NAMES, 'ttl', 'expires', 'returnvalue', 'explain', 'keepttl', 'shared'];
 const RANGE_NAMES = ['prefix', 'start', 'end'];
 const LIST_NAMES = [...RANGE_NAMES, 'reverse', 'limit', 'cursor', 'values', 'partition', 'r', 'timeout', 'explain'];
 const NOTHING: ReadonlyMap<string, string> = new Map();
@@ -76,7 +77,12 @@ export function patchParameters(query: string | undefined) {
 
 export function batchParameters(query: string | undefined) {
   const given = readQuery(query, BATCH_NAMES);
-  return { ...readOf(given), ...writeOf(given), keepsTtl: keepsTtlOf(given.get('keepttl')) };
+  const isShared = parseBoolean('shared', given.get('shared') ?? 'false');
+  const other = isShared
+    ? [...given.keys()].find((name) => name !== 'shared' && !QUORUM_NAMES.includes(name))
+    : undefined;
+  if (other !== undefined) throw badParameter(other, unknownAmong([...QUORUM_NAMES, 'shared']));
+  return { ...readOf(given), ...writeOf(given), keepsTtl: keepsTtlOf(given.get('keepttl')), isShared };
 }
 
 /** The maximum of keys in one response, and the default of `limit`. */

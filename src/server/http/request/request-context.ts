@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import type { RequestKind } from '../../../admin/request-history.ts';
 import type { Permission } from '../../../core/access/access-rules.ts';
 import type { StoreError } from '../../../platform/contracts/errors.ts';
 import type { Permit } from '../../serving/admission/work.ts';
@@ -43,6 +44,8 @@ export class RequestContext {
   permissionOf: (() => Permission) | undefined;
   /** Bytes of the bodies of request and response that count against the node's limit. */
   heldBytes = 0;
+  /** The single requests that a shared one stands for. */
+  standsFor: { readonly kind: RequestKind; readonly count: number } | undefined;
   /** Its seats, once it has been admitted. */
   permit: Permit | undefined;
   /** Rejects the body that is being read; undefined if none is. */

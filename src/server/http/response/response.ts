@@ -156,7 +156,7 @@ export const PROBLEM_TYPE = 'application/problem+json';
 /** Codes whose response always has a `Retry-After`; their errors may set another time. */
 const RETRY_AFTER_S: Partial<Record<ErrorCode, number>> = { overloaded: 1, 'not-ready': 1, 'no-leader': 1 };
 
-function retryAfterS(error: StoreError): number | undefined {
+export function retryAfterS(error: StoreError): number | undefined {
   return error.details.retryAfterS ?? RETRY_AFTER_S[error.code];
 }
 
@@ -165,16 +165,20 @@ export type ProblemFacts = Pick<StoreError, 'code' | 'message' | 'details'>;
 
 /** The problem document (RFC 9457). `instance` is the request's path, undefined if it could not be read. */
 export function problemText(error: ProblemFacts, instance: string | undefined): string {
+  const { title, status } = PROBLEMS[error.code];
+  const head = { type: 'about:blank', title, status, code: error.code, detail: error.message, instance };
+  return JSON.stringify(Object.assign(head, problemFields(error)));
+}
+
+/** What a problem document and the error of a batch's item both have. */
+export function problemFields(error: ProblemFacts) {
   const kind = PROBLEMS[error.code];
   const { required, acked, failed, pending, owners, linearizable } = error.details;
   const { outcome, retryable, epoch, field, operation, present, explain } = error.details;
-  return JSON.stringify({
-    type: 'about:blank',
+  return {
     title: kind.title,
-    status: kind.status,
     code: error.code,
     detail: error.message,
-    instance,
     field,
     operation,
     required,
@@ -188,7 +192,7 @@ export function problemText(error: ProblemFacts, instance: string | undefined): 
     epoch,
     present,
     explain,
-  });
+  };
 }
 
 /** A complete response, for a connection whose request could not be parsed. It is the connection's last. */

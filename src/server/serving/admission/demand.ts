@@ -39,6 +39,11 @@ export function keyDemand(bucket: string, sentBytes = 0): Demand {
   return cost > SMALL_COST_MAX ? { bucket, kind: 'large-values', cost, isPaced: true } : { bucket, kind: 'keys', cost };
 }
 
+/** A shared request costs as much as the single ones that it stands for, and waits among them. */
+export function sharedDemand(bucket: string, count: number, sentBytes: number): Demand {
+  return { bucket, kind: 'keys', cost: count + costOfBytes(sentBytes) };
+}
+
 /** Parsing a batch. Its items are admitted afterwards. */
 export function batchDemand(bucket: string, bytes: number): Demand {
   return { bucket, kind: 'batches', cost: 1 + Math.floor(bytes / PARSED_BYTES_PER_SEAT) };
