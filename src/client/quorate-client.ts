@@ -29,6 +29,7 @@ import {
   mayReadMinority,
   queryString,
   type SentOptions,
+  type SpentTime,
   type WriteId,
   writeOnce,
 } from './calls/client-calls.ts';
@@ -73,6 +74,7 @@ import { readyCheck } from './routing/failed-nodes.ts';
 import { FixedOrder, type NodeOrder, nodeUrls } from './routing/node-order.ts';
 import { fetchRing, RingRouter } from './routing/ring-router.ts';
 import { GivenZones, zoneFetcher } from './routing/zones.ts';
+import { CallSharing } from './sharing/call-sharing.ts';
 import { keptOptions } from './update/kept-options.ts';
 import { type UpdateFunction, type UpdateResult, updateKey } from './update/update-key.ts';
 import { UpdateQueues } from './update/update-queues.ts';
@@ -113,6 +115,8 @@ export class QuorateClient extends ClusterAdmin {
   private readonly batches: BatchSender;
   private readonly batcher: CallBatcher;
   private readonly isBatching: boolean;
+  /** Undefined if `batch` is set, to true or to false. */
+  private readonly sharing: CallSharing | undefined;
   private readonly keyOrder: KeyOrder;
   private readonly router: RingRouter | undefined;
   private readonly order: NodeOrder;
@@ -124,7 +128,7 @@ export class QuorateClient extends ClusterAdmin {
   constructor(urls: readonly string[], options: ClientOptions = {}) {
     super();
     checkOptions(options, 'client');
-    const { deadlineMs = 65_000, ringAware = false, batch = false, hedge = true } = options;
+    const { deadlineMs = 65_000, ringAware = false, batch, hedge = true } = options;
     const credentials = credentialsOf(options);
     this.credentials = credentials;
     this.retryWrites = options.retryWrites ?? false;
@@ -141,6 +145,8 @@ export class QuorateClient extends ClusterAdmin {
     this.batches = new BatchSender(this.calls, transport, this.router);
     this.batcher = new CallBatcher(this.batches.send.bind(this.batches), deadlineMs, this.nodeOf.bind(this));
     this.isBatching = Boolean(batch);
+    if ((batch ?? undefined) === undefined)
+      this.sharing = new CallSharing({ calls: this.calls, batches: this.batches, transport }, this.nodeOf.bind(this));
     this.keyOrder = new KeyOrder(this.isBatching, deadlineMs, this.batcher);
   }
 
@@ -153,16 +159,18 @@ export class QuorateClient extends ClusterAdmin {
   async get(bucket: string, key: string, options: ReadOptions = {}): Promise<ReadResult> {
     checkCall(options, 'read');
     const alone = (call: ReadOptions) => this.getAlone(targetOf(bucket, key), call);
+    if (this.sharing !== undefined && options.dot === undefined && !options.degrade)
+      return this.sharing.get(bucket, key, options, alone);
     if (this.isBatched(options) && options.dot === undefined)
       return readInBatch(this.keyOrder, bucket, key, options, alone);
     return this.keyOrder.run(bucket, [key], 'read', options, alone);
   }
 
-  private async getAlone({ path, bucket, key }: KeyTarget, options: ReadOptions): Promise<ReadResult> {
-    const { r, pr, sloppy, dot, timeoutMs, signal } = options;
+  private async getAlone({ path, bucket, key }: KeyTarget, options: ReadOptions & SpentTime): Promise<ReadResult> {
+    const { r, pr, sloppy, dot, timeoutMs, signal, spentMs } = options;
     const use = { bucket, key };
     const query = { r, pr, sloppy, dot };
-    const call = { method: 'GET', path, query, timeoutMs, signal, use, hedgeAs: 'read' } as const;
+    const call = { method: 'GET', path, query, timeoutMs, spentMs, signal, use, hedgeAs: 'read' } as const;
     return readResult(await this.calls.sendForKey(call, options), `${bucket}/${key}`);
   }
 
@@ -394,6 +402,13 @@ export class QuorateClient extends ClusterAdmin {
     itemOf: (options: SentOptions) => SentItem,
     alone: (options: SentOptions) => Promise<WriteResult>,
   ): Promise<WriteResult> {
+    const { sharing } = this;
+    if (sharing !== undefined && !options.degrade) {
+      let attempts = 0;
+      return this.withRetries(options, (call) =>
+        attempts++ === 0 ? sharing.write(bucket, itemOf(call), call, alone) : alone(call),
+      );
+    }
     if (this.isBatched(options) && !this.isRetried(options))
       return writeInBatch(this.keyOrder, bucket, itemOf(options), options, alone);
     // A retry would follow the later calls in its batch, so those wait until this write has ended.

@@ -1,5 +1,7 @@
 export interface Work {
-  /** Called with a permit, which the work must {@link Semaphore.release} when it ends. */
+  /** How many it takes. Default: 1. */
+  readonly permits?: number | undefined;
+  /** Called with its permits, which the work must {@link Semaphore.release} when it ends. */
   start(): void;
 }
 
@@ -12,23 +14,26 @@ export class Semaphore<Waiter extends Work = Work> {
 
   constructor(private freePermits: number) {}
 
-  /** Starts the work, immediately or when a permit is released. */
+  /** Starts the work, immediately or when a permit is free. It may need more than is free, so that none is too large. */
   acquire(work: Waiter): void {
-    if (this.freePermits === 0) this.waiting.add(work);
-    else {
-      this.freePermits--;
-      work.start();
+    if (this.freePermits <= 0 || this.waiting.size > 0) this.waiting.add(work);
+    else this.start(work);
+  }
+
+  release(permits = 1): void {
+    this.freePermits += permits;
+    while (this.freePermits > 0) {
+      // An iterator that has reached its end ignores later entries, and an idle one keeps cancelled work in memory.
+      this.inOrder = this.waiting.size === 0 ? undefined : (this.inOrder ?? this.waiting.values());
+      const next = this.inOrder?.next().value;
+      if (next === undefined) return;
+      this.waiting.delete(next);
+      this.start(next);
     }
   }
 
-  release(): void {
-    // An iterator that has reached its end ignores later entries, and an idle one keeps cancelled work in memory.
-    this.inOrder = this.waiting.size === 0 ? undefined : (this.inOrder ?? this.waiting.values());
-    const next = this.inOrder?.next().value;
-    if (next === undefined) this.freePermits++;
-    else {
-      this.waiting.delete(next);
-      next.start();
-    }
+  private start(work: Waiter): void {
+    this.freePermits -= work.permits ?? 1;
+    work.start();
   }
 }

@@ -19,11 +19,13 @@ export interface ClientOptions {
    */
   readonly ringAware?: boolean | 'checked' | undefined;
   /**
-   * Batches the gets, puts, deletes, and changes of sets and maps that are made in one event-loop tick: for a process
-   * with many concurrent calls. Calls for one key, batched or not, then take effect in the order in which they were
-   * made, unless they commute, or an `update` has an async function. Additions and unbounded increments may also pass
-   * earlier reads. A waiting call fails unsent once no earlier call of its key has ended for its `timeoutMs`, or at
-   * `deadlineMs`. Default false.
+   * By default, the gets, puts and deletes of one event-loop tick share requests, and each ends as it would have alone.
+   * False: each call has a request of its own, for proxies and mocks that look at paths.
+   *
+   * True: they form batches of up to 1000, with changes of sets and maps. Calls for one key, batched or not, then take
+   * effect in the order in which they were made, unless they commute, or an `update` has an async function. Additions
+   * and unbounded increments may also pass earlier reads. A waiting call fails unsent once no earlier call of its key
+   * has ended for its `timeoutMs`, or at `deadlineMs`.
    */
   readonly batch?: boolean | undefined;
   /**

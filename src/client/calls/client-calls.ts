@@ -118,6 +118,7 @@ export class ClientCalls {
       use,
       hasIdempotencyKey: idempotencyKey !== undefined && idempotencyKey !== null,
       firstSentMs,
+      spentMs: options.spentMs,
       isFirstAttempt: options.isFirstAttempt,
     };
     // A conditional write needs a linearizable bucket, and so a majority.
@@ -167,6 +168,11 @@ export class ClientCalls {
     return next.result;
   }
 
+  /** Whether a call waits until the node reports its timeout. `defaultMs`: the node's, for calls without `timeoutMs`. */
+  outwaits(timeoutMs: number | undefined, defaultMs: number): boolean {
+    return typeof timeoutMs === 'number' || this.deadlineMs >= defaultMs + GRACE_MS;
+  }
+
   private deadlineOf({ timeoutMs }: Call): number {
     return timeoutMs === undefined ? this.deadlineMs : timeoutMs + GRACE_MS;
   }
@@ -187,6 +193,8 @@ export class ClientCalls {
       body: call.body,
       timeoutMs,
       deadlineMs,
+      spentMs: call.spentMs,
+      permits: call.permits,
       signal: call.signal,
       use: use && isLocal ? { ...use, isLocal } : use,
       urls: call.urls,
@@ -207,7 +215,10 @@ export function ignoreFailure(error: unknown): undefined {
   return undefined;
 }
 
+export type SpentTime = Pick<Call, 'spentMs'>;
+
 export type SentOptions = PutOptions &
+  SpentTime &
   KeepTtlOption &
   Pick<TouchOptions, 'r'> &
   Partial<Omit<WriteId, 'idempotencyKey'>>;

@@ -1,6 +1,7 @@
+import type { Call } from '../calls/call.ts';
 import type { ClientCalls } from '../calls/client-calls.ts';
 import { bucketPath } from '../calls/object-path.ts';
-import { type ClientError, withOutcome } from '../client-error.ts';
+import type { ClientError } from '../client-error.ts';
 import { type NodeResponse, writeProblemOf } from '../requests/response.ts';
 import { isTimeout, NODE_FAILED } from '../requests/round.ts';
 import type { Transport } from '../requests/transport.ts';
@@ -17,13 +18,22 @@ export class BatchSender {
     private readonly router: RingRouter | undefined,
   ) {}
 
-  async send(
+  async send(bucket: string, items: readonly SentItem[], options: SentBatchOptions): Promise<readonly BatchResult[]> {
+    const call = this.callOf(bucket, items, options);
+    const resultsOf = (response: NodeResponse) => this.resultsOfBatch(response, bucket, items);
+    if (call.isRead) return this.calls.readAll(call, resultsOf, (results) => results.filter(isUnavailable).length);
+    const response = await this.calls.send(call);
+    if (response.status !== 200) throw writeProblemOf(response);
+    return resultsOf(response);
+  }
+
+  callOf(
     bucket: string,
     items: readonly SentItem[],
     { r, pr, w, pw, sloppy, timeoutMs, signal, ttl, isFirstAttempt }: SentBatchOptions,
-  ): Promise<readonly BatchResult[]> {
+  ): Call {
     const isRead = items.every(({ op }) => op === 'get');
-    const call = {
+    return {
       method: 'POST',
       path: bucketPath(bucket, 'batch'),
       query: { r, pr, w, pw, sloppy, ttl },
@@ -35,19 +45,7 @@ export class BatchSender {
       hedgeAs: isRead ? 'batch-read' : undefined,
       hasIdempotencyKey: items.every(({ op, idempotencyKey }) => op === 'get' || idempotencyKey !== undefined),
       isFirstAttempt: isFirstAttempt && !isRead,
-    } as const;
-    const resultsOf = (response: NodeResponse) => this.resultsOfBatch(response, bucket, items);
-    if (isRead) return this.calls.readAll(call, resultsOf, (results) => results.filter(isUnavailable).length);
-    const response = await this.calls.send(call);
-    if (response.status !== 200) throw writeProblemOf(response);
-    const results = resultsOf(response);
-    if (response.followsUnknown !== true) return results;
-    // That this attempt has not applied a write says nothing about the earlier one.
-    return results.map((one) =>
-      one.kind === 'failed' && one.error.outcome === 'not_applied'
-        ? { ...one, error: withOutcome(one.error, 'unknown') }
-        : one,
-    );
+    };
   }
 
   /**
@@ -63,7 +61,7 @@ export class BatchSender {
   }
 
   /** Sends a batch whose keys all have the same preferred owner to that node. */
-  private useOf(bucket: string, items: readonly SentItem[]): KeyUse {
+  useOf(bucket: string, items: readonly SentItem[]): KeyUse {
     const [first] = items;
     const node = first && this.router?.nodeOf(bucket, first.key);
     const isOfOneNode = node !== undefined && items.every(({ key }) => this.router?.nodeOf(bucket, key) === node);

@@ -1,6 +1,7 @@
 import { bufferOf, isWellFormed } from '../../core/bytes.ts';
 import { stringifyExact, trackRounding } from '../../core/text/exact-json.ts';
 import type { CrdtType } from '../../core/versions/version.ts';
+import { httpDate } from '../../platform/encoding/date-text.ts';
 import { packDocument } from '../../platform/encoding/message-pack.ts';
 import {
   checkConditions,
@@ -14,8 +15,8 @@ import {
 import { contextOf, optionsFor, sentConditions, valueContext } from '../calls/conditions.ts';
 import { definedFields } from '../calls/defined-fields.ts';
 import { checkBucketAndKey } from '../calls/object-path.ts';
-import { badOption, ClientError } from '../client-error.ts';
-import { badResponse, detailsIn, type Fields, fieldsOf, type NodeResponse, outcomeOf } from '../requests/response.ts';
+import { badOption, ClientError, withOutcome } from '../client-error.ts';
+import { badResponse, describedProblem, type Fields, fieldsOf, type NodeResponse } from '../requests/response.ts';
 import { patchText, type SentPatch } from '../values/patches.ts';
 import {
   contentOf,
@@ -87,7 +88,7 @@ export function throwIfFailed(results: readonly BatchResult[]): readonly (ReadRe
   throw new ClientError({ ...first.problem, title, ...definedFields({ outcome }) }, { cause: first });
 }
 
-export interface SentItem extends Partial<CrdtOperation>, Pick<VersionOptions, 'idempotencyKey'> {
+export interface SentItem extends Partial<CrdtOperation>, Pick<VersionOptions, 'idempotencyKey' | 'meta'> {
   readonly op: BatchItem['op'];
   readonly key: string;
   /** Missing in a put whose bytes are read later, such as a `Blob`: it cannot be in a batch. */
@@ -212,11 +213,35 @@ export function batchResults(
   bucket: string,
   items: readonly SentItem[],
 ): readonly BatchResult[] {
-  const results = fieldsOf(decodedBody(response)).items;
-  if (!Array.isArray(results) || results.length !== items.length)
-    throw badResponse(response, 'not exactly one result for each item');
+  const results = resultFields(response, items);
   const facts = factsOf(response);
   return items.map(({ op, key }, index) => resultOf(op, fieldsOf(results[index]), facts, response, `${bucket}/${key}`));
+}
+
+/** The results of a shared request, each with the facts of a single response. Undefined for a get that was omitted. */
+export function sharedResults(
+  response: NodeResponse,
+  bucket: string,
+  items: readonly SentItem[],
+): readonly (BatchResult | undefined)[] {
+  const results = resultFields(response, items);
+  const { bucketTtl, ...common } = factsOf(response);
+  return items.map(({ op, key }, index) => {
+    const fields = fieldsOf(results[index]);
+    if (fields.omitted === true && op === 'get') return undefined;
+    const facts = { quorum: String(fields.quorum), ...common };
+    const ofTtl = bucketTtl !== undefined && hasExpiry(fields) ? { ...facts, bucketTtl } : facts;
+    return resultOf(op, fields, ofTtl, response, `${bucket}/${key}`);
+  });
+}
+
+const hasExpiry = ({ expires, siblings }: Fields): boolean =>
+  expires !== undefined || (Array.isArray(siblings) && siblings.map(fieldsOf).some(hasExpiry));
+
+function resultFields(response: NodeResponse, items: readonly SentItem[]): readonly unknown[] {
+  const results = fieldsOf(decodedBody(response)).items;
+  if (Array.isArray(results) && results.length === items.length) return results;
+  throw badResponse(response, 'not exactly one result for each item');
 }
 
 function resultOf(
@@ -242,6 +267,8 @@ function resultOf(
       {
         kind: 'value' as const,
         ...content,
+        // As from a single request, whichever format the batch has: a `Buffer` would have another `toString`.
+        value: Buffer.isBuffer(content.value) ? new Uint8Array(content.value) : content.value,
         ...dates,
         ...exactExpiry(expires),
         ...common,
@@ -251,19 +278,23 @@ function resultOf(
     );
   }
   if (status === 300 && Array.isArray(siblings)) {
-    const read = siblings.map((one) => siblingOf(one, response, path));
+    const read = siblings.map((one) => siblingOf(withBuffer(fieldsOf(one)), response, path));
     return withoutContent({ kind: 'siblings', siblings: read, ...common }, path);
   }
   const problem = fieldsOf(fields.error);
-  const { code, detail, outcome } = problem;
+  const { code } = problem;
   if (typeof status !== 'number' || typeof code !== 'string')
     throw badResponse(response, 'an item without status or code');
   if (code === 'not-found' && op === 'get') return withoutContent({ kind: 'missing', ...common }, path);
-  const title = `${code.charAt(0).toUpperCase()}${code.slice(1).replaceAll('-', ' ')}`;
-  const details = { ...definedFields({ outcome: outcomeOf(outcome) }), ...detailsIn(problem) };
-  const error = new ClientError({ code, title, detail: String(detail ?? ''), status, ...details });
-  return { kind: 'failed', error };
+  const error = describedProblem(problem, response, status);
+  // That this attempt has not applied a write says nothing about the earlier one.
+  const mayBeApplied = response.followsUnknown === true && error.outcome === 'not_applied';
+  return { kind: 'failed', error: mayBeApplied ? withOutcome(error, 'unknown') : error };
 }
 
+/** The siblings of a single request come as JSON, and so have buffers. */
+const withBuffer = (sibling: Fields): Fields =>
+  sibling.value instanceof Uint8Array ? { ...sibling, value: bufferOf(sibling.value) } : sibling;
+
 const httpDateOf = (date: unknown): string | undefined =>
-  typeof date === 'string' ? new Date(date).toUTCString() : undefined;
+  typeof date === 'string' ? httpDate(Date.parse(date)) : undefined;

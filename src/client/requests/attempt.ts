@@ -12,6 +12,8 @@ export interface NodeRequest extends HttpMessage {
   readonly method: 'GET' | 'PUT' | 'POST' | 'PATCH' | 'DELETE';
   /** The timeout that is sent to the node, if any. */
   readonly timeoutMs?: number | undefined;
+  /** How many of the concurrent requests to a node it counts as. Default: 1. */
+  readonly permits?: number | undefined;
   readonly isRead: boolean;
   /** Whether it may be retried while its outcome is unknown: it has no effect, or the nodes recognise a retry. */
   readonly isIdempotent: boolean;
@@ -80,6 +82,10 @@ export class Attempt implements RequestHandler {
   /** Whether the node may have the whole request. */
   get isSent(): boolean {
     return this.sent?.isSent === true;
+  }
+
+  get permits(): number | undefined {
+    return this.request.permits;
   }
 
   begin(): void {
@@ -171,6 +177,7 @@ export class Attempt implements RequestHandler {
 
   onHead(head: ResponseHead): void {
     this.hasHead = true;
+    this.node.noteHead(head);
     clearTimeout(this.continueTimer);
     this.alarms.responded();
     if (this.isAbandoned && !isSmall(head)) this.cancel();
@@ -210,7 +217,7 @@ export class Attempt implements RequestHandler {
     // Deferred, so that all calls with one signal are aborted before the first of them passes its permit on.
     // Not `queueMicrotask`, which the fake timers of a program's tests stop.
     void Promise.resolve().then(() => {
-      if (this.startedMs !== undefined) permits.release();
+      if (this.startedMs !== undefined) permits.release(this.permits);
       this.alarms.ended(result);
     });
   }

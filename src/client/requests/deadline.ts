@@ -30,11 +30,13 @@ export class Deadline {
   constructor(
     readonly limitMs: number,
     signal?: AbortSignal,
+    spentMs = 0,
   ) {
-    this.endMs = performance.now() + limitMs;
+    const leftMs = Math.max(0, Math.ceil(limitMs - spentMs));
+    this.endMs = performance.now() + leftMs;
     this.signal = signal;
     // A response that has arrived in time, while this process was busy, is read first.
-    this.timer = setTimeout(() => setImmediate(this.end), limitMs);
+    this.timer = setTimeout(() => setImmediate(this.end), leftMs);
     this.ignoreSignal = whenAborted(signal, this.end);
   }
 

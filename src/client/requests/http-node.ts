@@ -1,5 +1,7 @@
 import { Semaphore, type Work } from '../../core/semaphore.ts';
+import { announcedTimeoutMs } from '../../platform/contracts/sharing.ts';
 import { ConnectionPool } from '../http/connection-pool.ts';
+import type { ResponseHead } from '../http/http-response.ts';
 import { HealthProbe } from '../routing/health-probe.ts';
 import type { Credentials } from './credentials.ts';
 
@@ -21,6 +23,8 @@ export class HttpNode {
   readonly permits = new Semaphore<Work & { readonly alarms: Alarms }>(REQUESTS_MAX);
   /** False once a proxy at this URL has rejected or ignored `Expect: 100-continue`. */
   supportsContinue = true;
+  /** The announcement of shared requests in the node's latest response. */
+  private sharing: string | undefined;
   private lateMs = Number.NEGATIVE_INFINITY;
 
   constructor(
@@ -29,6 +33,15 @@ export class HttpNode {
   ) {
     this.connections = new ConnectionPool(url, credentials);
     this.probe = new HealthProbe(this.connections, () => this.raise('hangs'));
+  }
+
+  /** The node's default timeout. Undefined unless it has announced that it serves shared requests. */
+  get sharedTimeoutMs(): number | undefined {
+    return announcedTimeoutMs(this.sharing);
+  }
+
+  noteHead({ headers }: ResponseHead): void {
+    this.sharing = headers.get('quorate-sharing');
   }
 
   /**

@@ -48,11 +48,11 @@ export function changeProblemOf(response: NodeResponse): ClientError {
   return mayBeProposed ? withOutcome(error, error.outcome ?? 'unknown') : error;
 }
 
-export function describedProblem(fields: Fields, response: NodeResponse): ClientError {
-  const { status, headers } = response;
+/** `status`: that of the item, for an error in a batch. */
+export function describedProblem(fields: Fields, response: NodeResponse, status = response.status): ClientError {
   const { code, title, detail, outcome, retryable, field, epoch, required, acked, owners, linearizable } = fields;
   if (typeof code !== 'string') return badResponse(response, `status ${status} without a problem document`);
-  const retryAfterS = Number(headers.get('retry-after') ?? Number.NaN);
+  const retryAfterS = Number(fields.retryAfter ?? response.headers.get('retry-after') ?? Number.NaN);
   const problem: ProblemFields = {
     code,
     title: typeof title === 'string' ? title : `Status ${status}`,
@@ -74,8 +74,7 @@ export function describedProblem(fields: Fields, response: NodeResponse): Client
   return new ClientError(problem);
 }
 
-/** The details that an item of a batch has too. */
-export function detailsIn(fields: Fields): Pick<ProblemFields, 'failed' | 'pending' | 'present' | 'operation'> {
+function detailsIn(fields: Fields): Pick<ProblemFields, 'failed' | 'pending' | 'present' | 'operation'> {
   const { failed, pending, present, operation } = fields;
   const { value } = fieldsOf(present);
   return definedFields({

@@ -319,7 +319,10 @@ export function isUnknown(result: AttemptResult | undefined): boolean {
 }
 
 /** Whether another node may serve what this one has not. */
-function isNodeFailure({ isRead, endsAtMissedQuorum }: RoundRequest, error: ClientError): boolean {
+export function isNodeFailure(
+  { isRead, endsAtMissedQuorum }: Pick<RoundRequest, 'isRead' | 'endsAtMissedQuorum'>,
+  error: ClientError,
+): boolean {
   const { code, status = 0, outcome } = error.problem;
   if (endsAtMissedQuorum && lacksQuorum(error)) return false;
   if (NODE_FAILED.has(code)) return true;

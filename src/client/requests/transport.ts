@@ -20,6 +20,8 @@ import {
 export interface TransportRequest extends Omit<RoundRequest, 'isRead' | 'isIdempotent'> {
   /** The timeout, from the call to the last byte of the response. */
   readonly deadlineMs: number;
+  /** How much of it the call has spent in a shared request. */
+  readonly spentMs?: number | undefined;
   /** Aborts the call. */
   readonly signal?: AbortSignal | undefined;
   /** Whether the request has no effect. Default: true for GET alone. */
@@ -50,7 +52,7 @@ export class Transport implements RoundNodes {
   async send(call: TransportRequest): Promise<NodeResponse> {
     const { deadlineMs, signal, firstSentMs } = call;
     let request = roundRequestOf(call);
-    const deadline = new Deadline(deadlineMs, signal);
+    const deadline = new Deadline(deadlineMs, signal, call.spentMs);
     const silentUntilMs = performance.now() + LISTENING_MS;
     try {
       let { result, pauseMs } = await this.tryNodes(request, deadline);
@@ -110,6 +112,7 @@ function roundRequestOf(call: TransportRequest): RoundRequest {
     use,
     urls,
     hedgeAs,
+    permits: call.permits,
     isRead,
     isIdempotent,
     firstSentMs,

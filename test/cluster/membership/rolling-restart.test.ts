@@ -2,8 +2,10 @@
  * Every node in turn is told to stop and started again, as an upgrade does it. Clients that use all nodes notice
  * nothing.
  */
+
 import { Agent } from 'node:http';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { ClientOptions } from '../../../src/client/calls/call-options.ts';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
 import { type Answer, send } from '../support/http-request.ts';
 import { RealCluster } from '../support/real-cluster.ts';
@@ -93,14 +95,21 @@ it('no write fails behind a load balancer, and none with the client of this pack
     const { status, body } = await balancer.send(`/v1/kv/b/${key}`, key);
     if (status !== 204) throw new Error(`${status} ${body}`);
   };
-  const client = new QuorateClient(cluster.ids.map((id) => cluster.url(id)));
-  const writing = Promise.all([
-    writeUntil('balanced', balanced, () => isOver),
-    writeUntil(
-      'client',
+  const throughClient = (name: string, options: ClientOptions) => {
+    const client = new QuorateClient(
+      cluster.ids.map((id) => cluster.url(id)),
+      options,
+    );
+    return writeUntil(
+      name,
       (key) => client.put('b', key, key),
       () => isOver,
-    ),
+    );
+  };
+  const writing = Promise.all([
+    writeUntil('balanced', balanced, () => isOver),
+    throughClient('shared', {}),
+    throughClient('alone', { batch: false }),
   ]);
   for (const id of cluster.ids) {
     const [end] = await cluster.kill([id], 'SIGTERM');
@@ -108,5 +117,5 @@ it('no write fails behind a load balancer, and none with the client of this pack
     await cluster.start([id]);
   }
   isOver = true;
-  expect(await writing.finally(() => balancer.stop())).toEqual([[], []]);
+  expect(await writing.finally(() => balancer.stop())).toEqual([[], [], []]);
 });
