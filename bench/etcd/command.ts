@@ -1,4 +1,5 @@
 /** Quorate beside etcd: the README's table, from one run on two clusters that take turns. */
+
 import { writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import type { Command } from 'commander';
@@ -21,6 +22,7 @@ import { expectEtcd, openEtcd } from './etcd-subject.ts';
 import { DEADLINE_MS, freezeS, measureFreezes, RATE_PER_S } from './freeze.ts';
 import { measureGreedy } from './greedy-client.ts';
 import { LISTED, listingsOf } from './listings.ts';
+import { loadEtcd3, measureNodeClients } from './node-clients.ts';
 import { openQuorate } from './quorate-subject.ts';
 import { type EtcdReport, etcdReport } from './report.ts';
 import type { Subject } from './subject.ts';
@@ -29,6 +31,7 @@ import { VALUE_BYTES } from './traffic.ts';
 
 interface EtcdOptions extends RunnerOptions {
   readonly etcd: string;
+  readonly clients?: boolean;
   readonly json?: string;
 }
 
@@ -42,6 +45,7 @@ export function addEtcd(bench: Command): void {
     .command('etcd')
     .description('compare rates and latencies with etcd, also with a frozen node')
     .option('--etcd <program>', 'etcd 3.4 or later', 'etcd')
+    .option('--clients', 'also measure through the Node clients; needs the package etcd3')
     .addOption(jsonOption())
     .action((given: EtcdOptions) => compare({ ...given, keys: Math.max(given.keys, BULK_KEYS), value: VALUE_BYTES }));
   addLoadOptions(command, DEFAULTS);
@@ -50,6 +54,7 @@ export function addEtcd(bench: Command): void {
 async function compare(options: EtcdOptions): Promise<void> {
   const { etcd: program, seconds, json } = options;
   expectEtcd(program);
+  const etcd3 = options.clients ? await loadEtcd3() : undefined;
   await expectWritable(json);
   announce(takesS(options));
   const origin = { ...newOrigin(), format: 2, machine: await checkMachine(tmpdir()) };
@@ -60,10 +65,11 @@ async function compare(options: EtcdOptions): Promise<void> {
     for (const target of [own, etcd]) await runner.fill(target);
     const rates = await measureRates(runner, own, etcd);
     const { calm, freezes } = await measureFreezes(runner, [own, etcd]);
-    // These two come last, because etcd keeps every version that they write.
+    // These come last, because etcd keeps every version that they write.
+    const clients = etcd3 === undefined ? [] : await measureNodeClients(runner, own, etcd, etcd3);
     rates.push(await measureBulk(runner, [own, etcd]));
     const greedy = await measureGreedy(runner, [own, etcd]);
-    const found = { etcdVersion: etcd.info.version, rates, calm, freezes, greedy };
+    const found = { etcdVersion: etcd.info.version, rates, clients, calm, freezes, greedy };
     return etcdReport.parse({ ...origin, ...method, ...found });
   });
   if (json !== undefined) await writeFile(json, jsonReport(report));
@@ -71,9 +77,10 @@ async function compare(options: EtcdOptions): Promise<void> {
 }
 
 /** A round has 9 measurements of rates, 2 of healthy clusters, 2 beside a greedy client, 4 freezes, and their lead-ins. */
-function takesS({ seconds, repetitions, warmup, warmupRequests = 0 }: EtcdOptions): number {
-  const warmupS = warmup === undefined ? warmupRequests / 600 : 13 * warmup;
-  return 30 + warmupS + repetitions * (13 * seconds + 4 * freezeS(seconds) + 30);
+function takesS({ seconds, repetitions, warmup, warmupRequests = 0, clients }: EtcdOptions): number {
+  const measurements = clients ? 17 : 13;
+  const warmupS = warmup === undefined ? warmupRequests / 600 : measurements * warmup;
+  return 30 + warmupS + repetitions * (measurements * seconds + 4 * freezeS(seconds) + 30);
 }
 
 /** Returns the pairs of Quorate's and etcd's series. etcd's writes stand beside those of both of Quorate's buckets. */

@@ -8,6 +8,10 @@ const whole = z.int().nonnegative();
 /** Quorate's, then etcd's. */
 const both = <T extends z.ZodType>(schema: T) => z.tuple([schema, schema]);
 
+const rates = z.array(
+  both(series.pick({ workload: true, keys: true, connections: true, repetitions: true, ratios: true })),
+);
+
 /** One round of a healthy cluster. The p99 is that of the slowest kind of request, and includes those that failed. */
 const calm = z.object({ requests: whole, failed: whole, p99Ms: amount });
 
@@ -34,7 +38,9 @@ export const etcdReport = z.object({
   etcdVersion: z.string(),
   /** Of each figure in each round. */
   seconds: amount,
-  rates: z.array(both(series.pick({ workload: true, keys: true, connections: true, repetitions: true, ratios: true }))),
+  rates,
+  /** Through the Node client of each store. Empty unless they were asked for. */
+  clients: rates.default([]),
   /** Of the healthy clusters, and during freezes. */
   ratePerS: amount,
   calm: both(z.array(calm)),

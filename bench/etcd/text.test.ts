@@ -55,6 +55,16 @@ it("shows the generator's processor time for both stores", () => {
   expect(etcdSection(reportWith(700, 200), 'etcd.json')).toContain('| 21 / 19 | 200 / 200 |');
 });
 
+it("has rows for the Node clients, apart from the verdict, and says what etcd's client costs", () => {
+  const report = reportWith(700, 200);
+  const named = (one: EtcdReport['rates'][0][0]) => ({ ...one, workload: 'writes through Node clients' });
+  const clients = reportWith(3000, 200).rates.map(([own, etcd]) => [named(own), named(etcd)] as const);
+  const text = etcdHeadline({ ...report, clients });
+  expect(text).toContain('| writes through Node clients per second | 3,000');
+  expect(text).toMatch(/reaches 70 % to 70 % .* is a slow one: it takes 19 µs/);
+  expect(etcdHeadline({ ...report, clients: [] })).not.toContain('Node client');
+});
+
 it('warns of figures that were measured too briefly', () => {
   expect(etcdHeadline(reportWith(700, 200, 6))).toContain('measured for less than 20 s');
   expect(etcdHeadline(reportWith(700, 200, 7))).not.toContain('measured for less than');

@@ -49,12 +49,14 @@ function greedyRow({ greedy: [own, etcd] }: EtcdReport, client: 'modest' | 'gree
   return { subject, own: cell(own), etcd: cell(etcd) };
 }
 
-const rateRows = ({ rates }: EtcdReport): readonly Row[] =>
+const rateRows = (rates: EtcdReport['rates']): readonly Row[] =>
   rates.map(([own, etcd]) => ({
     subject: own.workload,
     own: cellOf(own.repetitions, 'operationsPerS'),
     etcd: cellOf(etcd.repetitions, 'operationsPerS'),
   }));
+
+const allRates = ({ rates, clients }: EtcdReport): EtcdReport['rates'] => [...rates, ...clients];
 
 const modestRow = (report: EtcdReport): Row => greedyRow(report, 'modest', 'beside a greedy client');
 
@@ -75,7 +77,7 @@ function mainTable(report: EtcdReport, freezeRows: Table['rows'] = []): Table {
   const latency = ({ subject, own, etcd }: Row) => [`p99 in ms ${subject}`, text(own), text(etcd)];
   const rows = [
     ['', 'Quorate', 'etcd'],
-    ...rateRows(report).map(rate),
+    ...rateRows(allRates(report)).map(rate),
     latency(calmRow(report)),
     ...freezeRows,
     latency(modestRow(report)),
@@ -120,8 +122,8 @@ const freezeText = ({ deadlineMs, freezeS }: EtcdReport): string =>
   `In a freeze of ${freezeS} s, a write fails if it gets an error or takes over ${count(deadlineMs)} ms. The time adds up the steps of ${STEP_MS} ms in which such a write began.`;
 
 /** The ratios of the rates, and the processor time of an operation, which shows whether the generator was fair. */
-function costTable({ rates }: EtcdReport): Table {
-  const rows = rates.map((pair) => {
+function costTable(report: EtcdReport): Table {
+  const rows = allRates(report).map((pair) => {
     const times = (name: 'clientCpuUs' | 'serverCpuUs'): string => {
       const found = pair.map(({ repetitions }) => repetitions.flatMap((one) => one[name] ?? []));
       return found.map((rounds) => (rounds.length > 0 ? supported(median(rounds)) : NOT_MEASURED)).join(' / ');
@@ -134,13 +136,22 @@ function costTable({ rates }: EtcdReport): Table {
 
 /** Gives the range of Quorate's share of the rates, and names each p99 that was worse in all rounds than etcd's in any. */
 function verdictText(report: EtcdReport): string {
-  const shares = rateRows(report).map(({ own, etcd }) => (100 * median(own.rounds)) / median(etcd.rounds));
+  const shares = rateRows(report.rates).map(({ own, etcd }) => (100 * median(own.rounds)) / median(etcd.rounds));
   const worse = [calmRow(report), modestRow(report)]
     .filter(({ own, etcd }) => Math.min(...own.rounds) > Math.max(...etcd.rounds))
     .map(({ subject }) => subject);
   const range = `${supported(Math.min(...shares))} % to ${supported(Math.max(...shares))} %`;
   const rates = `**With one kind of request at a time, Quorate reaches ${range} of etcd's rates.**`;
   return worse.length === 0 ? rates : `${rates} Its p99 is worse ${worse.join(', and ')}.`;
+}
+
+/** The rows of the Node clients flatter Quorate, unless the reader knows what etcd's client costs. */
+function clientsText({ clients }: EtcdReport): readonly string[] {
+  const times = clients.flatMap(([, etcd]) => etcd.repetitions.flatMap(({ clientCpuUs }) => clientCpuUs ?? []));
+  if (times.length === 0) return [];
+  return [
+    `Quorate's Node client lets concurrent calls share requests. etcd's, the package etcd3, is a slow one: it takes ${supported(median(times))} µs of processor time for a call.`,
+  ];
 }
 
 function warningsOf({ machine, seconds, greedy }: EtcdReport): readonly string[] {
@@ -174,19 +185,20 @@ export function etcdHeadline(report: EtcdReport): string {
     `${stores} share ${cores} with their clients, and use majorities. ${PROMISES} ${roundsText(report)}`,
     markdownTable(mainTable(report, shortFreezeRows(report))),
     ...warningsOf(report),
-    `${verdictText(report)} ${freezeText(report)}`,
+    [verdictText(report), ...clientsText(report), freezeText(report)].join(' '),
   ].join('\n\n');
 }
 
 /** For the page of results. `link` is the path of the report, relative to the page. */
 export function etcdSection(report: EtcdReport, link: string): string {
   const { rates, ratePerS } = report;
-  const loops = rates.map(([one]) => `${count(one.connections)} for ${one.workload}`);
+  const loops = allRates(report).map(([one]) => `${count(one.connections)} for ${one.workload}`);
   const notes = [
     `Closed loops on ${plural(rates[0]?.[0].keys ?? 0, 'key')} with values of ${VALUE_BYTES} bytes. Concurrent requests: ${loops.join(', ')}.`,
     `When healthy and with a frozen node, the store gets ${count(ratePerS)} requests a second.`,
     `The greedy client sends batches of ${count(BULK_KEYS)} puts, ${GREEDY_CONNECTIONS} at a time. Its failures include 429s.`,
     `etcd has version ${report.etcdVersion}.`,
+    ...clientsText(report),
     `The [report](${link}) of ${originText(report)}.`,
   ];
   return [

@@ -24,7 +24,7 @@ const TXN_RESPONSE = { responses: 3 };
 const OP = { range: 1, put: 2 };
 
 /** Keeps the benchmark's keys apart from whatever else the store has. */
-const PREFIX = 'bench/';
+export const PREFIX = 'bench/';
 
 export const ETCD: Store = {
   name: 'etcd',
