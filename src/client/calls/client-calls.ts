@@ -1,4 +1,4 @@
-import { randomBytes } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
 import { levelWord } from '../../core/quorum/quorum-spec.ts';
 import { messageOf } from '../../platform/contracts/errors.ts';
@@ -284,7 +284,7 @@ export async function writeOnce<Result>(
   const startedMs = performance.now();
   const isGenerated = (idempotencyKey ?? undefined) === undefined;
   let name: WriteId = {
-    idempotencyKey: idempotencyKey ?? randomBytes(12).toString('base64url'),
+    idempotencyKey: idempotencyKey ?? randomUUID(),
     firstSentMs: undefined,
     isFirstAttempt: isGenerated,
   };

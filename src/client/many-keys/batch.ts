@@ -178,8 +178,10 @@ export function putItem(key: string, { body: value, contentType }: EncodedBytes,
   return { op: 'put', key, value, ...writeFields(options), ...ofValue };
 }
 
-const writeFields = (options: VersionOptions) =>
-  definedFields({ ...sentConditions(options), idempotencyKey: options.idempotencyKey, r: options.writeR });
+function writeFields(options: VersionOptions) {
+  const { context, ifMatch, ifNoneMatch } = sentConditions(options);
+  return definedFields({ context, ifMatch, ifNoneMatch, idempotencyKey: options.idempotencyKey, r: options.writeR });
+}
 
 /** As MessagePack, unless that would change an operation. The command line passes exact numbers in its operations. */
 export function encodeBatch(items: readonly SentItem[]): {
