@@ -199,7 +199,8 @@ function headerOf(field: string, header: string, text: string): string {
   } catch (error) {
     throw badHeader(field, messageOf(error));
   }
-  return value.trim();
+  // `trim` would also take the byte 0xA0, in which characters such as à end.
+  return value.replace(/^[ \t]+|(?<![ \t])[ \t]+$/g, '');
 }
 
 function valueIn({ value, valueBase64 }: Fields): Buffer {
