@@ -88,6 +88,13 @@ export function withOutcome(error: ClientError, outcome: WriteOutcome): ClientEr
   return new ClientError({ ...error.problem, outcome }, 'cause' in error ? { cause: error.cause } : {});
 }
 
+/** For a read in a batch, whose outcome concerns only writes. */
+export function withoutOutcome(error: unknown): unknown {
+  if (!(error instanceof ClientError) || error.outcome === undefined) return error;
+  const { outcome: _, ...problem } = error.problem;
+  return new ClientError(problem, 'cause' in error ? { cause: error.cause } : {});
+}
+
 export const badOption = (detail: string): ClientError => badArgument('bad-parameter', 'Bad option', detail);
 
 /** The error for an argument that the client rejects itself, before anything is sent. */
@@ -97,10 +104,10 @@ export function badArgument(code: string, title: string, detail: string, options
 
 export const hasCode = (error: unknown, code: string): boolean => error instanceof ClientError && error.code === code;
 
-/** The result of the call, or undefined if it fails with this code. */
+/** The result of the call, or undefined if it fails with this code, and no attempt of it may have been applied. */
 export function undefinedOn<Result>(code: string, call: Promise<Result>): Promise<Result | undefined> {
   return call.catch((error: unknown) => {
-    if (hasCode(error, code)) return undefined;
+    if (error instanceof ClientError && error.code === code && error.outcome !== 'unknown') return undefined;
     throw error;
   });
 }

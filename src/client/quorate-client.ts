@@ -24,12 +24,12 @@ import {
   type UpdateOptions,
 } from './calls/call-options.ts';
 import {
+  type AfterSharing,
   ClientCalls,
   type KeyTarget,
   mayReadMinority,
   queryString,
   type SentOptions,
-  type SpentTime,
   type WriteId,
   writeOnce,
 } from './calls/client-calls.ts';
@@ -166,11 +166,11 @@ export class QuorateClient extends ClusterAdmin {
     return this.keyOrder.run(bucket, [key], 'read', options, alone);
   }
 
-  private async getAlone({ path, bucket, key }: KeyTarget, options: ReadOptions & SpentTime): Promise<ReadResult> {
-    const { r, pr, sloppy, dot, timeoutMs, signal, spentMs } = options;
+  private async getAlone({ path, bucket, key }: KeyTarget, options: ReadOptions & AfterSharing): Promise<ReadResult> {
+    const { r, pr, sloppy, dot, timeoutMs, signal, shared } = options;
     const use = { bucket, key };
     const query = { r, pr, sloppy, dot };
-    const call = { method: 'GET', path, query, timeoutMs, spentMs, signal, use, hedgeAs: 'read' } as const;
+    const call = { method: 'GET', path, query, timeoutMs, shared, signal, use, hedgeAs: 'read' } as const;
     return readResult(await this.calls.sendForKey(call, options), `${bucket}/${key}`);
   }
 

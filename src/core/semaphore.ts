@@ -11,25 +11,36 @@ export class Semaphore<Waiter extends Work = Work> {
   readonly waiting = new Set<Waiter>();
   /** One iterator for all releases, because a new one would first have to skip all deleted entries. */
   private inOrder: Iterator<Waiter, undefined> | undefined;
+  /** The work that is next, unless it was cancelled. */
+  private first: Waiter | undefined;
 
   constructor(private freePermits: number) {}
 
-  /** Starts the work, immediately or when a permit is free. It may need more than is free, so that none is too large. */
+  /** Starts the work, immediately or when enough permits are released. It must not need more than there are. */
   acquire(work: Waiter): void {
-    if (this.freePermits <= 0 || this.waiting.size > 0) this.waiting.add(work);
+    if (this.waiting.size > 0 || !this.isFreeFor(work)) this.waiting.add(work);
     else this.start(work);
   }
 
   release(permits = 1): void {
     this.freePermits += permits;
-    while (this.freePermits > 0) {
-      // An iterator that has reached its end ignores later entries, and an idle one keeps cancelled work in memory.
-      this.inOrder = this.waiting.size === 0 ? undefined : (this.inOrder ?? this.waiting.values());
-      const next = this.inOrder?.next().value;
-      if (next === undefined) return;
+    for (let next = this.peek(); next !== undefined && this.isFreeFor(next); next = this.peek()) {
       this.waiting.delete(next);
+      this.first = undefined;
       this.start(next);
     }
+  }
+
+  private peek(): Waiter | undefined {
+    if (this.first !== undefined && this.waiting.has(this.first)) return this.first;
+    // An iterator that has reached its end ignores later entries, and an idle one keeps cancelled work in memory.
+    this.inOrder = this.waiting.size === 0 ? undefined : (this.inOrder ?? this.waiting.values());
+    this.first = this.inOrder?.next().value;
+    return this.first;
+  }
+
+  private isFreeFor({ permits = 1 }: Waiter): boolean {
+    return permits <= this.freePermits;
   }
 
   private start(work: Waiter): void {

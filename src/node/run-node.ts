@@ -216,6 +216,7 @@ async function serveClients(
       reliesOnLoopback: !config.insecure && isLoopback(own.bind),
       pause: membership.pauseDetector,
       waits: { idleMs: () => performance.nodeTiming.idleTime, nearestPeerMs: () => membership.vitals.nearestPeerMs },
+      farthestPeerMs: () => membership.vitals.farthestPeerMs,
       writePiece,
       ...(secret && { access: { operatorTokens: secret.operatorTokens, state: currentAccess(node) } }),
       ...(machine && { machine }),

@@ -118,7 +118,7 @@ export class ClientCalls {
       use,
       hasIdempotencyKey: idempotencyKey !== undefined && idempotencyKey !== null,
       firstSentMs,
-      spentMs: options.spentMs,
+      shared: options.shared,
       isFirstAttempt: options.isFirstAttempt,
     };
     // A conditional write needs a linearizable bucket, and so a majority.
@@ -193,7 +193,7 @@ export class ClientCalls {
       body: call.body,
       timeoutMs,
       deadlineMs,
-      spentMs: call.spentMs,
+      shared: call.shared,
       permits: call.permits,
       signal: call.signal,
       use: use && isLocal ? { ...use, isLocal } : use,
@@ -215,10 +215,10 @@ export function ignoreFailure(error: unknown): undefined {
   return undefined;
 }
 
-export type SpentTime = Pick<Call, 'spentMs'>;
+export type AfterSharing = Pick<Call, 'shared'>;
 
 export type SentOptions = PutOptions &
-  SpentTime &
+  AfterSharing &
   KeepTtlOption &
   Pick<TouchOptions, 'r'> &
   Partial<Omit<WriteId, 'idempotencyKey'>>;

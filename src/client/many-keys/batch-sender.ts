@@ -54,9 +54,9 @@ export class BatchSender {
    */
   private resultsOfBatch(response: NodeResponse, bucket: string, items: readonly SentItem[]): readonly BatchResult[] {
     const results = batchResults(response, bucket, items);
-    const isNodeFailure = (error: ClientError): boolean =>
+    const isOfNode = (error: ClientError): boolean =>
       error.code === 'overloaded' ? this.router === undefined : NODE_FAILED.has(error.code) || isTimeout(error);
-    if (results.some((one) => one.kind === 'failed' && isNodeFailure(one.error))) this.transport.avoid(response);
+    if (results.some((one) => one.kind === 'failed' && isOfNode(one.error))) this.transport.avoid(response);
     return results;
   }
 

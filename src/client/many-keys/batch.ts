@@ -13,7 +13,7 @@ import {
   rejectUnknown,
 } from '../calls/call-options.ts';
 import { contextOf, optionsFor, sentConditions, valueContext } from '../calls/conditions.ts';
-import { definedFields } from '../calls/defined-fields.ts';
+import { definedEntries, definedFields } from '../calls/defined-fields.ts';
 import { checkBucketAndKey } from '../calls/object-path.ts';
 import { badOption, ClientError, withOutcome } from '../client-error.ts';
 import { badResponse, describedProblem, type Fields, fieldsOf, type NodeResponse } from '../requests/response.ts';
@@ -171,7 +171,8 @@ function patchItem(key: string, item: SentPatch & VersionOptions): SentItem {
 }
 
 export function putItem(key: string, { body: value, contentType }: EncodedBytes, options: VersionOptions): SentItem {
-  const { meta, ttl } = options;
+  const { ttl } = options;
+  const meta = options.meta && Object.fromEntries(definedEntries(options.meta));
   // JavaScript callers pass null for missing options.
   const type = options.contentType ?? contentType;
   const ofValue = definedFields({ meta, contentType: type, ttl, expires: expiryIn(options) });

@@ -1,10 +1,9 @@
-// The fake timers of a program's tests stop the global `setImmediate`.
-import { setImmediate } from 'node:timers';
 import { setTimeout } from 'node:timers/promises';
 import type { BatchOptions } from '../calls/call-options.ts';
-import { ClientError } from '../client-error.ts';
+import { ClientError, withoutOutcome } from '../client-error.ts';
 import { isTimeout, NODE_FAILED } from '../requests/round.ts';
 import type { ReadResult, WrittenResult } from '../values/results.ts';
+import { afterTick } from './after-tick.ts';
 import type { FailedResult, SentItem } from './batch.ts';
 
 export type BatchedResult = ReadResult | WrittenResult;
@@ -87,8 +86,7 @@ export class CallBatcher {
 
   private openBatch(bucket: string, node: string | undefined): Batch {
     const batch: Batch = { bucket, node, options: {}, calls: [], bytes: 0, isOpen: true };
-    // Runs after this event-loop tick and all of its microtasks.
-    if (this.open.length === 0) setImmediate(() => this.close());
+    if (this.open.length === 0) afterTick(() => this.close());
     this.open.push(batch);
     return batch;
   }
@@ -179,13 +177,6 @@ interface Retry {
 }
 
 const NO_PROBLEM = { status: undefined, outcome: undefined, field: undefined };
-
-/** The outcome of a batch concerns only its writes. */
-function withoutOutcome(error: unknown): unknown {
-  if (!(error instanceof ClientError) || error.outcome === undefined) return error;
-  const { outcome: _, ...problem } = error.problem;
-  return new ClientError(problem, 'cause' in error ? { cause: error.cause } : {});
-}
 
 /**
  * The calls that may be retried, except those whose retry would follow a later call of their key: a write would undo

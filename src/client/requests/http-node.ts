@@ -25,6 +25,8 @@ export class HttpNode {
   supportsContinue = true;
   /** The announcement of shared requests in the node's latest response. */
   private sharing: string | undefined;
+  /** True once a proxy at this URL has refused a shared request. */
+  refusesSharing = false;
   private lateMs = Number.NEGATIVE_INFINITY;
 
   constructor(
@@ -37,7 +39,7 @@ export class HttpNode {
 
   /** The node's default timeout. Undefined unless it has announced that it serves shared requests. */
   get sharedTimeoutMs(): number | undefined {
-    return announcedTimeoutMs(this.sharing);
+    return this.refusesSharing ? undefined : announcedTimeoutMs(this.sharing);
   }
 
   noteHead({ headers }: ResponseHead): void {

@@ -39,6 +39,12 @@ export interface RoundRequest extends NodeRequest {
   readonly followsMissedQuorum?: boolean | undefined;
 }
 
+/** A node's error for a call that was an item of a shared request. */
+export interface ItemFailure {
+  readonly url: string;
+  readonly error: ClientError;
+}
+
 export interface RoundNodes {
   readonly order: NodeOrder;
   /** Undefined: turned off. */
@@ -115,6 +121,13 @@ export class Round {
     this.hedging = use && urls.length > 1 ? nodes.hedging : undefined;
     this.peers = use && this.hedging?.isWarm ? this.hedging.fastestFirst(nodes.order.peersAmong(urls, use)) : [];
     this.urls = [...this.peers, ...urls.filter((url) => !this.peers.includes(url))];
+  }
+
+  /** Call it before the first {@link advance}: the failure counts as the round's first attempt. */
+  follow({ url, error }: ItemFailure): void {
+    if (this.urls.includes(url)) this.urls.splice(this.urls.indexOf(url), 1);
+    if (isNodeFailure(this.request, error) && error.outcome !== 'unknown') this.nodeFailed(url, error, error);
+    else this.failedForGood(url, error, error);
   }
 
   /** Asks the next node if no attempt is promising, or ends the round if none is left. */
@@ -231,38 +244,43 @@ export class Round {
     const problem = isMissing ? undefined : problemIn(result);
     if (problem?.outcome === 'not_applied') this.mayHaveApplied.delete(running);
     if (running.isSecond) this.urls.unshift(url);
-    else if (problem !== undefined && isNodeFailure(this.request, problem)) this.nodeFailed(running, result, problem);
-    else {
-      // Whether a write is retried after its timeout is for the caller to decide.
-      if (problem !== undefined && (isTimeout(problem) || lacksQuorum(problem))) this.nodes.order.failed(url);
-      else if (!(result instanceof ClientError)) this.served(result);
-      if (problem === undefined)
-        return this.finish(this.mayHaveApplied.size > 1 ? afterUnknown(result) : result, undefined);
-      if (!isUnknown(this.error) && (!this.isFinal || isUnknown(result))) this.error = result;
-      this.isFinal = true;
-    }
+    else if (problem === undefined) {
+      this.served(result);
+      return this.finish(this.mayHaveApplied.size > 1 ? afterUnknown(result) : result, undefined);
+    } else if (isNodeFailure(this.request, problem)) {
+      this.nodeFailed(url, result, problem);
+      const [late] = this.running;
+      if (running === this.hedge && late !== undefined && !late.isHung) this.hedgeFor(late);
+    } else this.failedForGood(url, result, problem);
     this.advance();
   }
 
-  private served(response: NodeResponse): void {
+  /** Whether a write is retried after its timeout is for the caller to decide. */
+  private failedForGood(url: string, result: AttemptResult, problem: ClientError): void {
+    if (isTimeout(problem) || lacksQuorum(problem)) this.nodes.order.failed(url);
+    else this.served(result);
+    if (!isUnknown(this.error) && (!this.isFinal || isUnknown(result))) this.error = result;
+    this.isFinal = true;
+  }
+
+  private served(response: AttemptResult): void {
+    if (response instanceof ClientError) return;
     // A node that is about to stop closes its connections, each with a response, while it still serves.
     if (response.headers.get('connection') === 'close') this.nodes.order.failed(response.url);
     else this.nodes.order.served(response.url, factsIn(response));
   }
 
-  private nodeFailed(running: Running, result: AttemptResult, problem: ClientError): void {
-    this.nodes.order.failed(running.attempt.node.url);
+  private nodeFailed(url: string, result: AttemptResult, problem: ClientError): void {
+    this.nodes.order.failed(url);
     if (lacksQuorum(problem)) this.isQuorumMissed = true;
     if (problem.code === 'overloaded') this.pauseMs = overloadPauseMs(this.pauseMs, problem.problem.retryAfterS);
     if (isTimeout(problem)) this.pauseMs = undefined;
     // Keeps the most informative error: an unknown outcome, then a final error, then any response, then `unreachable`.
-    const isWorse = problem.code === 'unreachable' || (result === problem && !(this.error instanceof ClientError));
+    const isWorse = problem.code === 'unreachable' || (!isResponse(result) && isResponse(this.error));
     const isBetter = problem.outcome === 'unknown' || (!this.isFinal && !isWorse);
     if (this.error === undefined || (isBetter && !isUnknown(this.error))) this.error = result;
     // A write that may have been applied is treated as applied.
     if (problem.outcome === 'unknown' && !this.request.isIdempotent) this.isFinal = true;
-    const [late] = this.running;
-    if (running === this.hedge && late !== undefined && !late.isHung) this.hedgeFor(late);
   }
 
   /** After a final error, only attempts whose node has the request and does not hang are worth waiting for. */
@@ -314,15 +332,15 @@ export function problemIn(result: AttemptResult): ClientError | undefined {
   return result.status < 400 ? undefined : problemOf(result);
 }
 
+const isResponse = (result: AttemptResult | undefined): boolean =>
+  (result instanceof ClientError ? result.problem : result)?.status !== undefined;
+
 export function isUnknown(result: AttemptResult | undefined): boolean {
   return result !== undefined && problemIn(result)?.outcome === 'unknown';
 }
 
 /** Whether another node may serve what this one has not. */
-export function isNodeFailure(
-  { isRead, endsAtMissedQuorum }: Pick<RoundRequest, 'isRead' | 'endsAtMissedQuorum'>,
-  error: ClientError,
-): boolean {
+function isNodeFailure({ isRead, endsAtMissedQuorum }: RoundRequest, error: ClientError): boolean {
   const { code, status = 0, outcome } = error.problem;
   if (endsAtMissedQuorum && lacksQuorum(error)) return false;
   if (NODE_FAILED.has(code)) return true;

@@ -9,6 +9,7 @@ import { HttpNode } from './http-node.ts';
 import type { NodeResponse } from './response.ts';
 import {
   afterUnknown,
+  type ItemFailure,
   isUnknown,
   problemIn,
   Round,
@@ -20,14 +21,20 @@ import {
 export interface TransportRequest extends Omit<RoundRequest, 'isRead' | 'isIdempotent'> {
   /** The timeout, from the call to the last byte of the response. */
   readonly deadlineMs: number;
-  /** How much of it the call has spent in a shared request. */
-  readonly spentMs?: number | undefined;
+  readonly shared?: SharedAttempt | undefined;
   /** Aborts the call. */
   readonly signal?: AbortSignal | undefined;
   /** Whether the request has no effect. Default: true for GET alone. */
   readonly isRead?: boolean | undefined;
   /** Whether every change in it has an `Idempotency-Key`. */
   readonly hasIdempotencyKey?: boolean | undefined;
+}
+
+/** A call's attempt in a shared request, after which it goes on alone. */
+export interface SharedAttempt {
+  /** It counts towards the call's deadline. */
+  readonly spentMs: number;
+  readonly failure?: ItemFailure;
 }
 
 /** How long starting nodes may take until they listen, if none does. */
@@ -52,10 +59,10 @@ export class Transport implements RoundNodes {
   async send(call: TransportRequest): Promise<NodeResponse> {
     const { deadlineMs, signal, firstSentMs } = call;
     let request = roundRequestOf(call);
-    const deadline = new Deadline(deadlineMs, signal, call.spentMs);
+    const deadline = new Deadline(deadlineMs, signal, call.shared?.spentMs);
     const silentUntilMs = performance.now() + LISTENING_MS;
     try {
-      let { result, pauseMs } = await this.tryNodes(request, deadline);
+      let { result, pauseMs } = await this.tryNodes(request, deadline, call.shared?.failure);
       for (
         let round = 1;
         pauseMs !== undefined && (round === 1 || isStarting(result, request, silentUntilMs));
@@ -84,8 +91,12 @@ export class Transport implements RoundNodes {
     this.order.failed(url);
   }
 
-  private tryNodes(request: RoundRequest, deadline: Deadline): Promise<RoundResult> {
-    return new Promise((resolve) => new Round(this, request, deadline, resolve).advance());
+  private tryNodes(request: RoundRequest, deadline: Deadline, earlier?: ItemFailure): Promise<RoundResult> {
+    return new Promise((resolve) => {
+      const round = new Round(this, request, deadline, resolve);
+      if (earlier !== undefined) round.follow(earlier);
+      round.advance();
+    });
   }
 
   node(url: string): HttpNode {

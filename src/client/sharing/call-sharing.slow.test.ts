@@ -30,6 +30,7 @@ class ScriptedStore extends MemoryNodeApi {
     this.gets.push(request.key);
     if (request.key === 'slow') await this.released;
     if (request.key === 'refused' || this.isCutOff) throw new StoreError('quorum-impossible', 'too few', NODES);
+    if (request.key === 'late') throw new StoreError('deadline-exceeded', 'too late');
     return super.get(request);
   }
 
@@ -213,6 +214,21 @@ describe('a get', () => {
     expect(sent()).toEqual(['GET', 'shared']);
   });
 
+  it.each(['late', 'refused'])('that is %s reaches its node as often as it would alone', async (key) => {
+    const { client, store, url } = await start();
+    await Promise.all([errorOf(client.get('b', key)), client.get('b', 'k')]);
+    const shared = store.gets.splice(0).filter((one) => one === key);
+    await errorOf(new QuorateClient([url], { batch: false }).get('b', key));
+    expect(shared).toEqual(store.gets);
+  });
+
+  it('does not wait for a large value beside it', async () => {
+    const { client, sent } = await start();
+    await client.put('b', 'large', 'v'.repeat(200_000));
+    await Promise.all(['large', 'k'].map((key) => client.get('b', key)));
+    expect(sent()).toEqual(['GET', 'PUT', 'shared']);
+  });
+
   it('has its own signal', async () => {
     const { client, sent } = await start();
     const [early, late] = [AbortSignal.abort(), new AbortController()];
@@ -238,7 +254,7 @@ describe('a get', () => {
       expect(reads.map((read) => read.kind === 'value' && read.value.length)).toEqual(keys(20).map(() => 1_000_000));
       return sent();
     };
-    expect(await readAll()).toEqual([...Array(4).fill('GET'), 'shared']);
+    expect(await readAll()).toEqual([...Array(20).fill('GET'), 'shared']);
     expect(await readAll()).toEqual(Array(20).fill('GET'));
   });
 });
@@ -254,6 +270,26 @@ describe('a write', () => {
     store.release();
     await writes;
     expect([store.writes.length, sent()]).toEqual([2, ['shared']]);
+  });
+
+  it('keeps every byte of its metadata, content type and idempotency key', async () => {
+    const { client, store } = await start();
+    const options = { meta: { word: 'voilà' }, contentType: 'text/plain; name=加', idempotencyKey: ' voilà' };
+    await Promise.all([client.put('b', 'k', 'v', options), client.put('b', 'x', 'v', { idempotencyKey: 'i' })]);
+    await client.put('b', 'k', 'v', options);
+    const [shared, alone] = store.writesOf('k').map(({ change, idempotencyKey }) => ({ change, idempotencyKey }));
+    expect(shared).toEqual(alone);
+  });
+
+  it('without a key is among at most 64 that a node has at a time', async () => {
+    const { client, store } = await start();
+    const counts: number[] = [];
+    const slow = (bucket: string) => ['slow', ...keys(19)].map((key) => client.put(bucket, key, 'v'));
+    const writes = Promise.all(['one', 'two', 'three', 'four'].flatMap(slow));
+    onRequest(({ path }) => path === '/healthz' && counts.push(store.writes.length));
+    await expect.poll(() => counts.at(-1), { timeout: 20_000 }).toBe(60);
+    store.release();
+    await writes;
   });
 
   it('whose outcome is unknown is not repeated without an idempotency key', async () => {
@@ -285,7 +321,7 @@ describe('among several nodes', () => {
 
   async function cannedNode(answerShared: CannedAnswer, headers: object = { 'quorate-sharing': 'timeout=2000' }) {
     const server = await CannedServer.start(({ method, target }) => {
-      if (target.includes('shared=true')) return answerShared;
+      if (target.startsWith('/v1/batch/')) return answerShared;
       return { status: method === 'GET' ? 200 : 204, headers: { ...FACTS, ...headers } };
     });
     onTestFinished(() => server.stop());
@@ -334,6 +370,28 @@ describe('among several nodes', () => {
     const { url } = await startNode();
     const { client } = await connect([await cannedNode('cut'), url], { retryWrites: true });
     const [error] = await Promise.all([errorOf(client.put('b', 'taken', 'v')), client.put('b', 'x', 'v')]);
+    expect(error.problem).toMatchObject({ code: 'no-answer', outcome: 'unknown' });
+  });
+
+  it.each([{}, { batch: true }])('`create` does not take that refusal for a value: %o', async (options) => {
+    const { store, url } = await startNode();
+    await store.putBucket('b', { conflict: 'refuse' });
+    const { client } = await connect([await cannedNode('cut'), url], options);
+    const [error] = await Promise.all([errorOf(client.create('b', 'taken', 'v')), client.create('b', 'x', 'v')]);
     expect(error.outcome).toBe('unknown');
+  });
+
+  it('a proxy that refuses a shared request gets no further one', async () => {
+    const { client, sent } = await connect([await cannedNode({ status: 403 })]);
+    for (let round = 0; round < 2; round++) await Promise.all(keys(2).map((key) => client.get('b', key)));
+    await putBoth(client);
+    expect(sent()).toEqual(['GET', 'GET', 'GET', 'GET', 'PUT', 'PUT', 'shared']);
+  });
+
+  it('a get has no outcome, even if its whole request is rejected', async () => {
+    const overloaded = problem(429, 'overloaded', 'Overloaded', 'busy', { outcome: 'not_applied' });
+    const { client } = await connect([await cannedNode(overloaded)]);
+    const [error] = await Promise.all(keys(2).map((key) => errorOf(client.get('b', key))));
+    expect([error?.code, error?.outcome]).toEqual(['overloaded', undefined]);
   });
 });

@@ -3,25 +3,21 @@
  *
  * 1. Calls share only if one request can treat them alike: gets are hedged, writes with an idempotency key fail over,
  *    and other writes are never repeated.
- * 2. A shared request is one more attempt before a call's own. If it has not served the call, and cannot have applied
- *    it, the call goes alone for the rest of its time. So retries and the wording of errors exist only once.
+ * 2. A shared request is the first attempt of its calls. One that it has not served goes on alone, for the rest of its
+ *    time, as it would after such an attempt of its own. So failover and retries exist only once.
  * 3. A write waits for its companions. It goes alone if its caller might not wait as long as they can take.
  */
 
-import timers from 'node:timers';
 import { memoized } from '../../core/memoized.ts';
 import { SHARED_BYTES_MAX, SHARED_CALLS_MAX } from '../../platform/contracts/sharing.ts';
 import type { ReadOptions } from '../calls/call-options.ts';
-import type { SentOptions, SpentTime } from '../calls/client-calls.ts';
+import type { AfterSharing, SentOptions } from '../calls/client-calls.ts';
 import { checkBucketAndKey } from '../calls/object-path.ts';
-import { ClientError } from '../client-error.ts';
+import { afterTick } from '../many-keys/after-tick.ts';
 import type { SentItem } from '../many-keys/batch.ts';
 import type { SentBatchOptions } from '../many-keys/call-batcher.ts';
 import type { ReadResult, WriteResult } from '../values/results.ts';
 import { ALONE, type SharedCall, SharedRequest, type SharedRequestDeps, type Verdict } from './shared-request.ts';
-
-/** Taken now: the fake timers of a program's tests stop the global one, and may replace that of the module. */
-const { setImmediate } = timers;
 
 /** More than the names of an item's fields take, with its options of a fixed size. */
 const ITEM_BYTES = 256;
@@ -38,7 +34,6 @@ interface Companions {
 
 export class CallSharing {
   private readonly companions = new Map<string, Companions>();
-  private unsent: SharedRequest[] = [];
   /** Stands for the unknown size of a get. Large values gain nothing from sharing, and would be copied more often. */
   private meanValueBytes = 0;
 
@@ -52,7 +47,7 @@ export class CallSharing {
     bucket: string,
     key: string,
     { r, pr, sloppy, timeoutMs, signal }: ReadOptions,
-    alone: (options: ReadOptions & SpentTime) => Promise<ReadResult>,
+    alone: (options: ReadOptions & AfterSharing) => Promise<ReadResult>,
   ): Promise<ReadResult> {
     checkBucketAndKey(bucket, key);
     const item = { op: 'get', key } as const;
@@ -60,9 +55,7 @@ export class CallSharing {
     const bytes = sizeOf(item) + this.meanValueBytes;
     const verdict = await this.add(bucket, kind, { r, pr, sloppy, timeoutMs }, { item, bytes, signal });
     const result =
-      verdict.kind === 'alone'
-        ? await afterAttempt(verdict, alone({ r, pr, sloppy, timeoutMs, signal, spentMs: verdict.spentMs }))
-        : verdict;
+      verdict.kind === 'alone' ? await alone({ r, pr, sloppy, timeoutMs, signal, shared: verdict.shared }) : verdict;
     if (result.kind === 'written') throw new TypeError('a read was answered as a write');
     this.meanValueBytes += MEAN_WEIGHT * (valueBytesOf(result) - this.meanValueBytes);
     return result;
@@ -83,8 +76,7 @@ export class CallSharing {
     const kind = `${item.idempotencyKey === undefined ? 'plain' : 'keyed'} ${isFirstAttempt} ${w} ${pw}`;
     const call = { item, bytes: sizeOf(item), signal: undefined };
     const verdict = await this.add(bucket, kind, { w, pw, sloppy, timeoutMs, isFirstAttempt }, call);
-    if (verdict.kind === 'alone')
-      return afterAttempt(verdict, alone(Object.assign(options, { spentMs: verdict.spentMs })));
+    if (verdict.kind === 'alone') return alone(Object.assign(options, { shared: verdict.shared }));
     const { kind: _, ...result } = verdict;
     return result;
   }
@@ -98,32 +90,23 @@ export class CallSharing {
     counts.set(key, earlier + 1);
     let request = open[earlier];
     if (request === undefined || request.size === SHARED_CALLS_MAX || request.bytes + call.bytes > SHARED_BYTES_MAX) {
-      request = new SharedRequest(this.deps, bucket, options);
+      request = this.openRequest(bucket, options);
       open[earlier] = request;
-      // Runs after this event-loop tick and all of its microtasks.
-      if (this.unsent.push(request) === 1) setImmediate(this.sendAll);
     }
     return request.add(call);
   }
 
-  private readonly sendAll = (): void => {
-    const { unsent } = this;
-    this.unsent = [];
-    this.companions.clear();
-    for (const request of unsent) void request.send();
-  };
+  private openRequest(bucket: string, options: SentBatchOptions): SharedRequest {
+    const request = new SharedRequest(this.deps, bucket, options);
+    afterTick(() => {
+      this.companions.clear();
+      void request.send();
+    });
+    return request;
+  }
 }
 
 const noCompanions = (): Companions => ({ counts: new Map(), open: [] });
-
-/** What a node has said of the call explains more than that no other node could be asked. */
-function afterAttempt<Result>({ error }: Verdict & { kind: 'alone' }, alone: Promise<Result>): Promise<Result> {
-  if (error === undefined) return alone;
-  return alone.catch((later: unknown) => {
-    const isSilent = later instanceof ClientError && (later.code === 'unreachable' || later.code === 'no-answer');
-    throw isSilent && later.outcome !== 'unknown' ? error : later;
-  });
-}
 
 /** An upper bound of the item's bytes in a request. Infinite for a put whose bytes are read later. */
 function sizeOf(item: SentItem): number {

@@ -1,13 +1,12 @@
 import type { Call } from '../calls/call.ts';
 import type { ClientCalls } from '../calls/client-calls.ts';
-import { ClientError } from '../client-error.ts';
+import { ClientError, withoutOutcome } from '../client-error.ts';
 import { type BatchResult, type SentItem, sharedResults } from '../many-keys/batch.ts';
 import type { BatchSender } from '../many-keys/batch-sender.ts';
 import type { BatchedResult, SentBatchOptions } from '../many-keys/call-batcher.ts';
 import { whenAborted } from '../requests/deadline.ts';
 import { type NodeResponse, problemOf, writeProblemOf } from '../requests/response.ts';
-import { isNodeFailure, isTimeout, lacksQuorum } from '../requests/round.ts';
-import type { Transport } from '../requests/transport.ts';
+import type { SharedAttempt, Transport } from '../requests/transport.ts';
 
 export interface SharedRequestDeps {
   readonly calls: ClientCalls;
@@ -22,10 +21,8 @@ export interface SharedCall {
   readonly signal: AbortSignal | undefined;
 }
 
-/** The result of a call, or that it must go alone. `error`: what a node has said of it before. */
-export type Verdict =
-  | BatchedResult
-  | { readonly kind: 'alone'; readonly spentMs?: number; readonly error?: ClientError | undefined };
+/** The result of a call, or that it must go on alone. */
+export type Verdict = BatchedResult | { readonly kind: 'alone'; readonly shared?: SharedAttempt };
 
 interface Waiting {
   readonly call: SharedCall;
@@ -35,12 +32,14 @@ interface Waiting {
 
 export const ALONE: Verdict = { kind: 'alone' };
 /** So many items take about as much of a node's time as a single request. */
-const ITEMS_PER_PERMIT = 4;
+const ITEMS_LIKE_ONE_REQUEST = 4;
+/** Statuses below 500 that concern the moment, and not the request. */
+const TRANSIENT_STATUSES: readonly number[] = [408, 429];
 
 /** One request for several calls, which are all gets or all writes. */
 export class SharedRequest {
   bytes = 0;
-  private waiting: Waiting[] = [];
+  private readonly waiting: Waiting[] = [];
   private sentMs = 0;
 
   constructor(
@@ -53,7 +52,7 @@ export class SharedRequest {
     return this.waiting.length;
   }
 
-  /** Rejects with the call's error if that is final. */
+  /** Rejects if the whole request has failed, at every node that it could ask. */
   add(call: SharedCall): Promise<Verdict> {
     this.bytes += call.bytes;
     return new Promise((resolve, reject) => this.waiting.push({ call, resolve, reject }));
@@ -61,33 +60,32 @@ export class SharedRequest {
 
   /** Never rejects. Settles every call. */
   async send(): Promise<void> {
-    const { waiting } = this;
-    const items = waiting.map(({ call }) => call.item);
-    const call = this.callFor(items);
-    if (call === undefined) return this.sendAllAlone(ALONE);
-    const isRead = call.isRead === true;
+    const items = this.waiting.map(({ call }) => call.item);
+    const request = this.requestFor(items);
+    if (request === undefined) return this.resolveAll(ALONE);
+    const isRead = request.isRead === true;
     const { signal, ignoreSignals } = this.watchSignals();
     this.sentMs = performance.now();
     try {
-      const response = await this.deps.calls.send({ ...call, signal });
-      if (response.status !== 200) throw isRead ? problemOf(response) : writeProblemOf(response);
+      const response = await this.deps.calls.send({ ...request, signal });
+      if (response.status !== 200) return this.refused(response, isRead);
       const results = sharedResults(response, this.bucket, items);
-      for (const [index, one] of waiting.entries()) this.settle(one, results[index], response, isRead);
+      for (const [index, { resolve }] of this.waiting.entries()) resolve(this.verdictOf(results[index], response));
     } catch (error) {
-      if (isAboutRequest(error, isRead)) this.sendAllAlone(this.alone());
-      else for (const { reject } of waiting) reject(copyOf(error));
+      for (const { reject } of this.waiting) reject(isRead ? withoutOutcome(copyOf(error)) : copyOf(error));
     } finally {
       ignoreSignals();
     }
   }
 
   /** Undefined if the calls must go alone. */
-  private callFor(items: readonly SentItem[]): Call | undefined {
+  private requestFor(items: readonly SentItem[]): Call | undefined {
     if (items.length === 1 || !this.isWelcome(items)) return undefined;
     try {
-      const call = this.deps.batches.callOf(this.bucket, items, this.options);
-      const permits = Math.max(1, items.length / ITEMS_PER_PERMIT);
-      return { ...call, query: { ...call.query, shared: true }, permits, hedgeAs: call.isRead ? 'read' : undefined };
+      const batch = this.deps.batches.callOf(this.bucket, items, this.options);
+      // A node that hangs takes its plain writes with it, so it gets no more of them at a time than without sharing.
+      const permits = batch.hasIdempotencyKey ? Math.ceil(items.length / ITEMS_LIKE_ONE_REQUEST) : items.length;
+      return { ...batch, query: { ...batch.query, shared: true }, permits, hedgeAs: batch.isRead ? 'read' : undefined };
     } catch {
       // One call has an option that cannot be encoded. Alone, only that one fails.
       return undefined;
@@ -119,38 +117,35 @@ export class SharedRequest {
     return { signal: controller?.signal, ignoreSignals };
   }
 
-  /** Treats an item's error as a `Round` treats that of a single request. */
-  private settle(
-    { resolve, reject }: Waiting,
-    result: BatchResult | undefined,
-    response: NodeResponse,
-    isRead: boolean,
-  ): void {
-    if (result?.kind !== 'failed') return resolve(result ?? this.alone());
-    const { error } = result;
-    const isOfNode = isNodeFailure({ isRead }, error);
-    if (isOfNode || isTimeout(error) || lacksQuorum(error)) this.deps.transport.avoid(response);
-    if (isOfNode && (isRead || error.outcome === 'not_applied')) resolve(this.alone(error));
-    else reject(error);
+  /**
+   * The calls go alone if the request was refused for what it is: it has an invalid item, or has reached an earlier
+   * release, or a proxy that does not take it. Throws any other error, and that of writes which may have been applied.
+   */
+  private refused(response: NodeResponse, isRead: boolean): void {
+    const error = isRead ? problemOf(response) : writeProblemOf(response);
+    if (response.status >= 500 || TRANSIENT_STATUSES.includes(response.status)) throw error;
+    if (error.code === 'bad-answer') this.deps.transport.node(response.url).refusesSharing = true;
+    if (!isRead && error.outcome !== 'not_applied') throw error;
+    this.resolveAll(this.verdictOf(undefined, response));
   }
 
-  private alone(error?: ClientError): Verdict {
-    return { kind: 'alone', spentMs: performance.now() - this.sentMs, error };
+  private verdictOf(result: BatchResult | undefined, { url, followsUnknown }: NodeResponse): Verdict {
+    if (result !== undefined && result.kind !== 'failed') return result;
+    const spentMs = performance.now() - this.sentMs;
+    if (result === undefined) return { kind: 'alone', shared: { spentMs } };
+    const error = followsUnknown ? earlierAttemptError(result.error) : result.error;
+    return { kind: 'alone', shared: { spentMs, failure: { url, error } } };
   }
 
-  private sendAllAlone(verdict: Verdict): void {
+  private resolveAll(verdict: Verdict): void {
     for (const { resolve } of this.waiting) resolve(verdict);
   }
 }
 
-/**
- * Whether the request was refused for what it is, and not for the state of the cluster: it has an invalid item, or has
- * reached a proxy or an earlier release that does not take it.
- */
-function isAboutRequest(error: unknown, isRead: boolean): boolean {
-  if (!(error instanceof ClientError)) return false;
-  const { status, outcome } = error.problem;
-  return status !== undefined && status < 500 && status !== 429 && (isRead || outcome === 'not_applied');
+/** Why a later attempt was refused says nothing about the call: its condition may have failed because of the earlier one. */
+function earlierAttemptError(cause: ClientError): ClientError {
+  const detail = 'from the first node that had the write';
+  return new ClientError({ code: 'no-answer', title: 'No answer', detail, outcome: 'unknown' }, { cause });
 }
 
 /** A program may add to the error that it has caught. */

@@ -34,7 +34,7 @@ describe('an operation', () => {
     );
     const names = requests.map(({ headers }) => headers['idempotency-key']);
     expect(new Set(names).size).toBe(1);
-    expect(names[0]).toMatch(/^.{16}$/);
+    expect(names[0]).toMatch(/^.{36}$/);
     const [first = 0, second = 0, third = 0] = requests.map(({ headers }) => Number(headers['idempotency-age'] ?? 0));
     expect([second > first, third > second]).toEqual([true, true]);
   });

@@ -1,7 +1,7 @@
 /** What nodes and clients agree on for a *shared request*: a batch that stands for several single requests. */
 
 export const SHARED_CALLS_MAX = 32;
-/** Of the body. */
+/** Of the body, and of the values in the response. */
 export const SHARED_BYTES_MAX = 128 * 1024;
 
 /** The value of `Quorate-Sharing`, by which a node announces that it serves shared requests. */

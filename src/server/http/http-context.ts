@@ -22,6 +22,8 @@ export interface HttpOptions extends ServiceOptions, OriginOptions {
   readonly writePiece?: WritePiece;
   /** As `Store.writeRate`. Default: batches are never throttled. */
   readonly writeRate?: () => number;
+  /** The round trip to the farthest peer. Default: all are near. */
+  readonly farthestPeerMs?: () => number;
   /** Default: the node does not share its machine's address. */
   readonly machine?: Pick<SupervisedProcess, 'isSharedPort' | 'isReady' | 'hasQuorum' | 'processes' | 'allMetrics'>;
   /** Default: the node has no web UI. */

@@ -164,6 +164,11 @@ export class Vitals {
     return Number.isFinite(nearestMs) ? nearestMs : 0;
   }
 
+  /** The same for the farthest peer. */
+  get farthestPeerMs(): number {
+    return Math.max(0, ...[...this.peers.values()].map(({ shortestMs }) => shortestMs).filter(Number.isFinite));
+  }
+
   /** The members with a recent report, including this node. */
   reports(): readonly ReportingNode[] {
     const { self, clock, members } = this.deps;

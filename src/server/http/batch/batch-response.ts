@@ -11,7 +11,7 @@ import { type ItemOutcome, itemResponse, quorumOf, redacted, valueBytesOf } from
 
 /** The memory for the values of one response. */
 export class ValueRoom {
-  private takenBytes = 0;
+  takenBytes = 0;
 
   constructor(private readonly runner: BatchRunner) {}
 

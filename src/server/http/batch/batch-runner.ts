@@ -62,6 +62,12 @@ export class BatchRunner {
     else before.next = running;
   }
 
+  /** Errors: `unauthorized`, `forbidden`. */
+  checkPermission({ key, change }: BatchItem): void {
+    const { http, ctx, bucket } = this;
+    http.guard?.check(ctx, () => permissionOf(change === undefined ? 'read' : 'write', { bucket, key }));
+  }
+
   private queue(running: RunningItem): void {
     const { http, bucket, admittedKeys, parameters } = this;
     // A shared request was admitted for all its items.
@@ -166,7 +172,7 @@ class RunningItem {
     const { r, pr, w, pw, sloppy, explain } = parameters;
     let condition: Condition | undefined;
     try {
-      http.guard?.check(ctx, () => permissionOf(change === undefined ? 'read' : 'write', { bucket, key }));
+      this.runner.checkPermission(this.item);
       condition = writeCondition(http, bucket, headers);
     } catch (error) {
       return queueMicrotask(() => this.failed(error));

@@ -88,7 +88,7 @@ test('it waits neither for bulk work nor for the throttle of batches', async () 
 });
 
 test('a slow get is omitted after 10 ms, or later if the peers are far', async () => {
-  const { http, store, clock } = await start({ waits: { idleMs: () => 0, nearestPeerMs: () => 40 } });
+  const { http, store, clock } = await start({ farthestPeerMs: () => 40 });
   let hasResponse = false;
   const response = send(http, [get('slow'), get('k')]).finally(() => {
     hasResponse = true;

@@ -3,8 +3,9 @@
  *
  * 1. It waits among the single requests of its bucket, once for all items, and is shed and timed out like them.
  * 2. No bulk load delays it, and neither does the throttle of batches.
- * 3. A get that takes far longer than the others is omitted, and so is one whose value does not fit. Its client sends
- *    it alone. A write is never omitted: a second attempt could undo a later write.
+ * 3. A get that takes far longer than the others is omitted, and so is one whose value would make the response
+ *    large. Its client sends it alone.
+ *    A write is never omitted: a second attempt could undo a later write.
  */
 
 import { StoreError } from '../../../platform/contracts/errors.ts';
@@ -22,8 +23,11 @@ import { type ItemOutcome, valueBytesOf } from './item-outcome.ts';
 
 /** The body is parsed before its turn, since its items decide its cost. This keeps that cheap. */
 const VALUES_MAX = 64 * SHARED_CALLS_MAX;
-/** Scheduling and garbage collection often delay a healthy peer by less than this. */
-const PATIENCE_MS = 10;
+/**
+ * Scheduling and garbage collection often delay a healthy peer by less than the first. A get can fail at once, however
+ * busy the cluster is, so its time says little about the others.
+ */
+const PATIENCE_MS = { served: 10, failed: 100 };
 
 type Outcomes = readonly (ItemOutcome | undefined)[];
 
@@ -34,8 +38,10 @@ export async function serveShared(runner: BatchRunner, format: BatchFormat): Pro
   const sent = format.read(body, VALUES_MAX);
   const kind = kindOf(sent);
   ctx.standsFor = { kind, count: sent.length };
-  await takeTurn(http, ctx, sharedDemand(bucket, sent.length, body.length), parameters.timeoutMs);
   const items = await readItems(http, bucket, sent);
+  // Like single requests, forbidden items take no turn from those who may use the bucket.
+  const allowed = items.filter((item) => isAllowed(runner, item)).length;
+  if (allowed > 0) await takeTurn(http, ctx, sharedDemand(bucket, allowed, body.length), parameters.timeoutMs);
   const ofBucket = kind === 'reads' ? bucketTtlHeaders(http, bucket) : [];
   const defaultMs = defaultTimeoutMs(http, body.length);
   const outcomes = await (kind === 'reads' ? runGets(runner, items, defaultMs) : runWrites(runner, items, defaultMs));
@@ -55,37 +61,49 @@ function kindOf(sent: readonly unknown[]): 'reads' | 'writes' {
   throw new StoreError('bad-body', `items: in a shared request, expected ${expected}`, { field: 'items' });
 }
 
+function isAllowed(runner: BatchRunner, item: BatchItem): boolean {
+  try {
+    runner.checkPermission(item);
+    return true;
+  } catch (error) {
+    if (error instanceof StoreError) return false;
+    throw error;
+  }
+}
+
 function runWrites(runner: BatchRunner, items: readonly BatchItem[], defaultMs: number): Promise<Outcomes> {
   return Promise.all(items.map((item) => new Promise<ItemOutcome>((done) => runner.run(item, defaultMs, done))));
 }
 
-/** Once a get is served, the others have twice its time, or twice the round trip to a peer, and a little more. */
+/** Once a get has ended, the others have twice its time, or twice the round trip to any peer, and some patience. */
 function runGets(runner: BatchRunner, items: readonly BatchItem[], defaultMs: number): Promise<Outcomes> {
   const { afterReads, options } = runner.http;
-  const { clock, waits } = options;
+  const { clock, farthestPeerMs } = options;
   const beganMs = clock.monotonicMs();
   const room = new ValueRoom(runner);
   const outcomes: (ItemOutcome | undefined)[] = items.map(() => undefined);
+  const timers: { [Kind in keyof typeof PATIENCE_MS]?: Timer } = {};
   let left = items.length;
-  let timer: Timer | undefined;
   return new Promise((resolve) => {
     const end = (): void => {
       left = 0;
-      timer?.cancel();
+      for (const timer of Object.values(timers)) timer.cancel();
       resolve(outcomes);
     };
-    const limitWait = (): Timer => {
+    const limitWait = (patienceMs: number): Timer => {
       const tookMs = clock.monotonicMs() - beganMs;
-      const limitMs = 2 * Math.max(tookMs, waits?.nearestPeerMs() ?? 0) + PATIENCE_MS;
+      const limitMs = 2 * Math.max(tookMs, farthestPeerMs?.() ?? 0) + patienceMs;
       // Replies that have arrived while this process was busy are read first.
       return clock.after(limitMs - tookMs, () => afterReads.add(end));
     };
     for (const [index, item] of items.entries())
       runner.run(item, defaultMs, (outcome) => {
         if (left === 0) return;
-        if (room.take(outcome) === undefined) outcomes[index] = outcome;
+        const isSmall = room.takenBytes + valueBytesOf(outcome) <= SHARED_BYTES_MAX;
+        if (isSmall && room.take(outcome) === undefined) outcomes[index] = outcome;
+        const kind = outcome.kind === 'failed' ? 'failed' : 'served';
         if (--left === 0) end();
-        else if (outcome.kind === 'read') timer ??= limitWait();
+        else timers[kind] ??= limitWait(PATIENCE_MS[kind]);
       });
   });
 }
