@@ -17,7 +17,7 @@ import type { PartitionReplica } from '../../replication/replica/partition/parti
 import type { BucketIndex } from './index/bucket-index.ts';
 import { IndexScan } from './index/index-scan.ts';
 import type { KeyIndexes } from './index/key-indexes.ts';
-import { type KeySource, type ScannedKey, unlessDamaged, YIELD_ENTRIES } from './key-source.ts';
+import { type KeySource, SCAN_BYTES, type ScannedKey, unlessDamaged, YIELD_ENTRIES } from './key-source.ts';
 import {
   hasContainers,
   isSmallPage,
@@ -25,10 +25,12 @@ import {
   type OwnedPage,
   readReply,
   readRequest,
+  SMALL_PAGE_KEYS,
   writeReply,
   writeRequest,
 } from './list-request.ts';
 import { fillForClient, RUN_BYTES } from './listed-context.ts';
+import { partitionsIn } from './partition-groups.ts';
 import { PartitionScan } from './partition-scan.ts';
 
 export type ListMethod = OwnerMethod<ListRequest, OwnedPage>;
@@ -93,7 +95,7 @@ export async function scanOwned(
   const { clock, tickBudget } = deps;
   const { limit, order, listed } = request;
   const deadlineMs = clock.monotonicMs() + withinMs;
-  const isLong = !isSmallPage(request);
+  const isLong = !isSmallPage(request) && !isShortIndexedPage(request, indexes);
   if (isLong) await tickBudget.firstStep();
   if (isLong && clock.monotonicMs() > deadlineMs)
     throw new StoreError('overloaded', 'the scan could not begin in time');
@@ -126,12 +128,19 @@ export async function scanOwned(
   const page = cutPage(found, sources, request);
   const { entries, next } = hasContainers(listed) ? await withContainers(deps, page, request, endMs, index) : page;
   // The scan reads only the outline of a large value, so damage within one has not shown until now.
-  const partitions = ([] as Partition[]).concat(...verified(sources).map((source) => source.partitions));
+  const partitions = partitionsIn(verified(sources));
   return {
     entries: partitions.length === request.partitions.length ? entries : keysOf(partitions, entries),
     next,
     partitions,
   };
+}
+
+/** Whether the page takes only one read for each of a few small values. */
+function isShortIndexedPage({ limit, range, listed }: ListRequest, indexes: KeyIndexes | undefined): boolean {
+  const bucket = limit <= SMALL_PAGE_KEYS && listed !== 'buckets' ? bucketOfRange(range) : undefined;
+  const index = bucket === undefined ? undefined : indexes?.ifReady(bucket);
+  return index !== undefined && limit * index.listedBytes <= SCAN_BYTES;
 }
 
 function sourcesOf(deps: CoordinatorDeps, request: ListRequest, indexes: KeyIndexes | undefined) {

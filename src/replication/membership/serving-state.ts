@@ -46,6 +46,10 @@ export class ServingState {
     return this.mayRead && !this.catchUp.isPending(partition);
   }
 
+  get isAllReadable(): boolean {
+    return this.mayRead && this.catchUp.isDone;
+  }
+
   isCatchingUp(partition: Partition): boolean {
     return this.catchUp.isPending(partition);
   }

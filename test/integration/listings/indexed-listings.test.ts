@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
-import { compareKeys, partition } from '../../../src/core/ids.ts';
+import { compareKeys, objectKey, partition } from '../../../src/core/ids.ts';
 import { INDEX_LIMITS, type IndexLimits } from '../../../src/features/listings/index/key-indexes.ts';
 import type { ListKeysRequest, WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { listingDemand } from '../../../src/server/serving/admission/demand.ts';
@@ -134,6 +134,22 @@ it.each([
   expect((await list('n1', { values: true, limit })).entries).toHaveLength(40);
   expect([methods.includes(METHOD.changes), methods.includes(METHOD.list)]).toEqual([exchanges, !exchanges]);
   expect(scans.flatMap(({ mock }) => mock.calls)).toEqual([]);
+});
+
+it('checks the partitions once, and again after any read has failed', async () => {
+  const { cluster, fill, warm, list } = await start(3);
+  await fill(numbered(100));
+  await warm();
+  await list('n1');
+  const { replicas } = cluster.node('n1');
+  const checks = vi.spyOn(replicas.ownership, 'check');
+  expect([(await list('n1')).entries.length, checks.mock.calls.length]).toEqual([50, 0]);
+  const { damaged } = replicas.of(partition(5));
+  damaged.note(objectKey('b', 'k'));
+  damaged.markRepaired(objectKey('b', 'k'));
+  const scans = vi.spyOn(cluster.store('n1'), 'scanOutlines');
+  expect((await list('n1')).entries).toHaveLength(50);
+  expect(new Set(scans.mock.calls.map(([scanned]) => scanned))).toEqual(new Set([5]));
 });
 
 it('does not read each key whose delete the coordinator has missed', async () => {

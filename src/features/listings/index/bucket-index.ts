@@ -1,6 +1,7 @@
 import sortedBtree from 'sorted-btree';
 import { compareKeys, decodedObjectKey, type ObjectKey, type Partition } from '../../../core/ids.ts';
 import type { KeyOrder } from '../../../core/key-order.ts';
+import { CheckedPartitions } from './checked-partitions.ts';
 
 const BTree = sortedBtree.default;
 
@@ -31,6 +32,7 @@ export class BucketIndex {
   isDropped = false;
   /** The size of an entry in the recent page with the largest values. */
   listedBytes = 0;
+  readonly checked = new CheckedPartitions();
   private readonly keys = new BTree<ObjectKey, Partition>(undefined, compareKeys);
   private readonly stamps: (PartitionStamp | undefined)[];
 

@@ -24,6 +24,8 @@ export class IndexScan implements KeySource {
   private found: ScannedKey[] = [];
   /** By partition: its failed reads when the scan began, plus 1. 0 if the scan does not serve it. */
   private readonly served: Float64Array;
+  /** The same for earlier scans of the index, as long as nothing has changed. */
+  private readonly checked: Float64Array | undefined;
 
   /** Errors: conflict (as `Ownership.check`). */
   constructor(
@@ -31,22 +33,35 @@ export class IndexScan implements KeySource {
     private readonly index: BucketIndex,
     private readonly request: ListRequest,
   ) {
-    const view = requireView(deps);
-    this.served = new Float64Array(view.state.ownership.length);
+    const served = new Float64Array(requireView(deps).state.ownership.length);
+    const checked = index.checked.marksFor(deps, request.epoch);
+    this.served = served;
+    this.checked = checked;
     this.next = request.order.startOf(request.range);
     this.partitions = request.partitions.filter((partition) => {
-      if (!this.canList(partition)) return false;
-      const { failedReads } = deps.replicas.of(partition).damaged;
-      const isComplete = index.isComplete(partition, view.since(partition), failedReads);
-      if (isComplete) this.served[partition] = failedReads + 1;
-      else this.incomplete.push(partition);
-      return isComplete;
+      const mark = checked?.[partition] || this.check(partition);
+      served[partition] = mark;
+      return mark !== 0;
     });
+  }
+
+  /** Returns the partition's number in {@link served}. */
+  private check(partition: Partition): number {
+    const { deps, checked } = this;
+    if (!this.canList(partition)) return 0;
+    const { failedReads } = deps.replicas.of(partition).damaged;
+    if (!this.index.isComplete(partition, requireView(deps).since(partition), failedReads)) {
+      this.incomplete.push(partition);
+      return 0;
+    }
+    if (checked !== undefined) checked[partition] = failedReads + 1;
+    return failedReads + 1;
   }
 
   /** A candidate's record may be repaired by now, although its read has failed. */
   verify(): void {
-    const { deps, served } = this;
+    const { deps, served, checked } = this;
+    if (checked !== undefined && checked === this.index.checked.marksFor(deps, this.request.epoch)) return;
     this.partitions = this.partitions.filter((partition) => {
       const isServed =
         this.canList(partition) && deps.replicas.of(partition).damaged.failedReads + 1 === served[partition];

@@ -20,6 +20,8 @@ const KEYS_MAX = 10_000;
 /** The damage in all partitions of a node. */
 export class DamageTotals {
   findings = 0;
+  /** The sum of {@link DamagedKeys.failedReads}. */
+  failedReads = 0;
   /** Owners that an operator has declared lost, so repair does not wait for them. Reset once nothing is damaged. */
   readonly excepted = new Set<MemberNumber>();
 
@@ -79,6 +81,7 @@ export class DamagedKeys {
 
   note(key: ObjectKey): void {
     this.failedReads++;
+    this.totals.failedReads++;
     if (this.has(key) || this.totals.findings >= KEYS_MAX) return;
     this.findings ??= new Map();
     this.findings.set(key, { partition: this.partition, key, triedMs: 0, incompleteSinceMs: undefined });
