@@ -5,7 +5,7 @@
 
 import { sum } from '../../core/lists.ts';
 import type { Listed, ListedKey } from '../listings/list-request.ts';
-import { listedBytes, PAGE_BYTES } from '../listings/owned-keys.ts';
+import { listedBytes, PAGE_BYTES } from '../listings/page-values.ts';
 
 /** What a reader's snapshots have taken so far. */
 export interface SnapshotSizes {

@@ -37,7 +37,7 @@ import { decodeStored } from '../../replication/replica/partition/record-errors.
 import { canList, readableClock, unlessDamaged } from './key-source.ts';
 import type { ListedKey } from './list-request.ts';
 import { fillForClient } from './listed-context.ts';
-import { listedBytes } from './owned-keys.ts';
+import { listedBytes } from './page-values.ts';
 
 /**
  * Asks an owner for the causal clocks of some partitions, and for the keys that have changed since the clocks that are

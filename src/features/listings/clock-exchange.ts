@@ -52,6 +52,11 @@ export class ClockExchange {
 
   constructor(private readonly deps: CoordinatorDeps & { readonly ownerQueries: OwnerQueries }) {}
 
+  /** Whether {@link withoutOutdated} may discard an owner's page. */
+  get mayDiscard(): boolean {
+    return !this.reported.isEmpty;
+  }
+
   /** Takes the partitions that this node can list alone out of the tallies. */
   async takeLocal(
     epoch: Epoch,
@@ -121,7 +126,7 @@ export class ClockExchange {
 
   /** Where one owner has the writes of all that have responded, keys that only the others have are deleted. */
   withoutOutdated(pages: readonly ReportedPage[], tallies: readonly GroupTally[]): readonly OwnedPage[] {
-    if (this.reported.isEmpty) return pages;
+    if (!this.mayDiscard) return pages;
     const best = new Map<Partition, NodeId | undefined>();
     for (const { partitions, responded } of tallies)
       for (const partition of partitions) best.set(partition, this.reported.upToDate(partition, responded));

@@ -1,12 +1,8 @@
-import { sameSiblings } from '../../core/causality/container.ts';
-import { type DotSet, hasDot } from '../../core/causality/dot-set.ts';
-import { touchIn } from '../../core/causality/touch.ts';
 import { consistencyOf, isSloppyBucket } from '../../core/cluster/bucket-properties.ts';
 import { type NodeId, type ObjectKey, type Partition, partition } from '../../core/ids.ts';
 import { type KeyOrder, keyOrder } from '../../core/key-order.ts';
 import { type KeyPage, mergePages } from '../../core/key-page.ts';
 import type { KeyRange } from '../../core/key-range.ts';
-import { groupedBy } from '../../core/lists.ts';
 import { isWithin, type QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { StoreError } from '../../platform/contracts/errors.ts';
 import { endsWithin } from '../../platform/contracts/ports.ts';
@@ -17,12 +13,14 @@ import type { OwnerQueries } from '../../replication/coordinator/queries/owner-q
 import { requireQuorum } from '../../replication/coordinator/routing/request-plan.ts';
 import type { MembershipView } from '../../replication/membership/membership-view.ts';
 import { ClockExchange, type LocalPartitions, type ReportedPage } from './clock-exchange.ts';
+import { compareCopies } from './divergent-keys.ts';
 import type { KeyIndexes } from './index/key-indexes.ts';
 import { isSmallPage, type Listed, type ListedKey, type ListRequest, type OwnedPage } from './list-request.ts';
 import { GroupTally, type ListingQuorum } from './listing-quorum.ts';
 import { chooseWay, type ListingWay } from './listing-way.ts';
 import { fetchPage, type ListMethod, scanOwned, whenDurable } from './owned-keys.ts';
 import { byService, firstOf, type Group, groupedByOwners, groupsOf, partitionsIn } from './partition-groups.ts';
+import { FIRST_WITH_WITNESSES } from './witness.ts';
 
 export interface ListingDeps extends CoordinatorDeps {
   readonly ownerQueries: OwnerQueries;
@@ -69,6 +67,7 @@ export class KeySearch {
   /** The partitions whose owners differed in the last round. */
   private readonly differing = new Map<Partition, GroupTally>();
   private hasDiffered = false;
+  private mayAskWitnesses: boolean;
 
   constructor(
     private readonly deps: ListingDeps,
@@ -83,6 +82,7 @@ export class KeySearch {
     this.only = only === undefined ? undefined : partitionsOf(view, only, request.partitionCount);
     this.partitionCount = (this.only ?? view.state.ownership).length;
     this.clocks = new ClockExchange(deps);
+    this.mayAskWitnesses = request.values !== false && deps.hasFormat(FIRST_WITH_WITNESSES);
     this.order = keyOrder(request.reverse);
     this.startMs = deps.clock.monotonicMs();
   }
@@ -112,7 +112,13 @@ export class KeySearch {
     this.differing.clear();
     const way = this.wayFor(limit);
     const found = await this.askOwners(range, limit, way);
-    if (found === undefined || found.divergent.size <= way.divergentMax || this.isLate) return found;
+    if (found === undefined || this.isLate) return found;
+    if (!found.isComplete && found.entries.some(({ dot }) => dot !== undefined)) {
+      // Only a witness is left of some partition, so a read of its keys would miss the quorum too.
+      this.mayAskWitnesses = false;
+      return (await this.findPage(range, limit)) ?? found;
+    }
+    if (found.divergent.size <= way.divergentMax) return found;
     const second = await this.findPage(range, limit);
     return second?.isComplete === true && !second.isDegraded ? second : found;
   }
@@ -149,11 +155,14 @@ export class KeySearch {
     const pages = [...this.clocks.withoutOutdated(reported, shared), ...(own === undefined ? [] : [own])];
     if (pages.length === 0) return undefined;
     const page = mergePages(pages, { limit, order: this.order });
-    const divergent = this.divergentKeys(page.entries, tallies, reported, local);
+    const compared = compareCopies(page.entries, { tallies, reported, clocks: local.clocks }, deps.partitionOf);
+    for (const { partition, tally } of compared.divergent) this.differing.set(partition, tally);
+    const divergent = new Map(compared.divergent.map(({ key, tally }) => [key, tally.readLevel]));
     if (this.request.explain === true)
       for (const owner of tallies.flatMap(({ responded }) => [...responded])) this.responded.add(owner);
     const isComplete = tallies.every((tally) => tally.isComplete);
-    return { ...page, divergent, isComplete, isDegraded: tallies.some((tally) => tally.isDegraded) };
+    const isDegraded = tallies.some((tally) => tally.isDegraded);
+    return { entries: compared.entries, next: page.next, divergent, isComplete, isDegraded };
   }
 
   /** This node's page counts for the owners that have sent their clocks, too. `tallies` gains the parts of split groups. */
@@ -187,7 +196,7 @@ export class KeySearch {
       queries: tallies,
       timeoutMs: this.leftMs,
       isSmall: wanted.isSmall,
-      requestFor: (batch) => this.requestFor(batch, wanted),
+      requestFor: (batch, seconding) => this.requestFor(batch, wanted, this.witnessedOf(seconding)),
       accept(owner, batch, page, onSplit) {
         const { served, omitted } = byService(batch, page.partitions, (tally, part) => {
           tallies.push(part);
@@ -226,38 +235,31 @@ export class KeySearch {
     return owner === self || detector.isUp(owner, clock.monotonicMs());
   }
 
-  private requestFor(pending: readonly GroupTally[], { epoch, range, limit }: WantedPage): ListRequest {
-    const partitions = partitionsIn(pending);
-    const share = shareOf(limit, partitions.length / this.partitionCount);
-    return { epoch, partitions, range, limit: share, order: this.order, listed: listedFor(this.request.values) };
+  /**
+   * The best owner sends values, and so does each that replaces another. There are no witnesses once the clocks may
+   * discard a page: if that one had the values, each key would take a read.
+   */
+  private witnessedOf(seconding: readonly GroupTally[]): Group {
+    if (!this.mayAskWitnesses || this.clocks.mayDiscard) return [];
+    return partitionsIn(seconding.filter(({ allowsWitnesses }) => allowsWitnesses));
   }
 
-  /** `reported`: the pages of partitions that this node has not listed alone. A key beyond the end of one counts as divergent. */
-  private divergentKeys(
-    entries: readonly ListedKey[],
-    tallies: readonly GroupTally[],
-    reported: readonly ReportedPage[],
-    { clocks }: LocalPartitions,
-  ): Found['divergent'] {
-    const divergent = new Map<ObjectKey, QuorumLevel>();
-    if (tallies.every(({ count }) => count < 2)) return divergent;
-    const allCopies = reported.flatMap((page) => page.entries);
-    const byKey = groupedBy(allCopies, ({ key }) => key);
-    for (const entry of entries) {
-      const copies = byKey.get(entry.key);
-      if (copies === undefined && entry.container === undefined) continue;
-      const ofKey = this.deps.partitionOf(entry.key);
-      const tally = tallies.find(({ partitions }) => partitions.includes(ofKey));
-      if (tally === undefined) continue;
-      const isDivergent =
-        copies === undefined
-          ? isRecent(entry, [...(clocks.get(ofKey)?.values() ?? [])])
-          : copies.length < tally.count || copies.some((copy) => differ(copy, entry));
-      if (!isDivergent) continue;
-      this.differing.set(ofKey, tally);
-      divergent.set(entry.key, tally.readLevel);
-    }
-    return divergent;
+  private requestFor(
+    pending: readonly GroupTally[],
+    { epoch, range, limit }: WantedPage,
+    witnessed: Group = [],
+  ): ListRequest {
+    const partitions = partitionsIn(pending);
+    const share = shareOf(limit, partitions.length / this.partitionCount);
+    return {
+      epoch,
+      partitions,
+      range,
+      limit: share,
+      order: this.order,
+      listed: listedFor(this.request.values),
+      witnessed,
+    };
   }
 
   explain({ epoch }: MembershipView): ListExplanation {
@@ -287,15 +289,6 @@ export class KeySearch {
 /** Owners get this fraction of the remaining time to send their clocks, up to the maximum. */
 const CLOCKS_TIME_DIVISOR = 4;
 const CLOCKS_MS_MAX = 1000;
-
-const differ = ({ container: one }: ListedKey, { container: other }: ListedKey): boolean =>
-  one !== undefined && other !== undefined && !sameSiblings(one, other);
-
-/** Whether another owner does not have a value yet. Its quorum read sends it there. */
-function isRecent({ container }: ListedKey, clocks: readonly DotSet[]): boolean {
-  const writes = container?.siblings.map(({ dot, version }) => touchIn(version)?.dot ?? dot) ?? [];
-  return writes.some((dot) => clocks.some((clock) => !hasDot(clock, dot)));
-}
 
 const DEVIATIONS = 4;
 

@@ -1,6 +1,6 @@
 /** What the two ways to find an owner's keys have in common: the scan of a partition, and the index of a bucket. */
 
-import { type Container, versionBytes } from '../../core/causality/container.ts';
+import { versionBytes } from '../../core/causality/container.ts';
 import type { DotSet } from '../../core/causality/dot-set.ts';
 import type { Epoch, ObjectKey, Partition } from '../../core/ids.ts';
 import { hasAllHeads } from '../../core/reduction/outline.ts';
@@ -9,8 +9,9 @@ import type { StoredObject } from '../../platform/contracts/ports.ts';
 import type { CoordinatorDeps } from '../../replication/coordinator/coordinator-deps.ts';
 import type { PartitionReplica } from '../../replication/replica/partition/partition-replica.ts';
 import { decodeStored } from '../../replication/replica/partition/record-errors.ts';
-import type { Listed } from './list-request.ts';
+import type { Listed, ListedKey } from './list-request.ts';
 import { fillForClient } from './listed-context.ts';
+import { witnessDot } from './witness.ts';
 
 /** After this many entries, which take 2 us each, the event loop serves other requests. */
 export const YIELD_ENTRIES = 500;
@@ -21,11 +22,9 @@ const BYTES_PER_ENTRY = 4096;
 /** Larger objects are read again for the page, since not all scanned keys will be listed. */
 const KEPT_BYTES = 4096;
 
-export interface ScannedKey {
+/** Only a small object has its container yet. */
+export interface ScannedKey extends ListedKey {
   readonly partition: Partition;
-  readonly key: ObjectKey;
-  /** Filled. Set only if containers are listed, and for small ones. */
-  readonly container?: Container | undefined;
 }
 
 /** Finds the visible keys of some partitions in order, a few at a time. */
@@ -52,14 +51,17 @@ export function scannedKey(
   replica: PartitionReplica,
   { key, object, isOutline }: StoredObject,
   listed: Listed,
+  isWitness: boolean,
 ): ScannedKey | undefined {
   const { partition } = replica;
   const stored = unlessDamaged(replica, key, () => decodeStored(partition, object));
   if (stored === undefined || replicas.visible(key, stored.siblings).length === 0) return undefined;
+  const dot = isWitness && !isOutline ? witnessDot(stored.siblings) : undefined;
+  if (dot !== undefined) return { partition, key, container: undefined, dot };
   const isEnough = listed === 'heads' ? !isOutline || hasAllHeads(stored) : listed === 'values' && !isOutline;
   const isKept = isEnough && (isOutline || versionBytes(stored.siblings) <= KEPT_BYTES);
   // With a clock that is later than the container, writes in between would look deleted.
-  return { partition, key, container: isKept ? fillForClient(stored, replica.causalClock) : undefined };
+  return { partition, key, container: isKept ? fillForClient(stored, replica.causalClock) : undefined, dot };
 }
 
 /** False while this node resyncs the partition, or has a damaged record. */

@@ -2,6 +2,7 @@
 
 import { type ByteReader, type ByteWriter, DecodeError, readList } from '../../core/bytes.ts';
 import { type Container, readContainer, writeContainer } from '../../core/causality/container.ts';
+import { type Dot, readDot, writeDot } from '../../core/causality/dot.ts';
 import {
   decodedObjectKey,
   type Epoch,
@@ -29,12 +30,16 @@ export interface ListRequest extends PageShape {
   readonly partitions: readonly Partition[];
   readonly range: KeyRange;
   readonly listed: Listed;
+  /** Those of the partitions whose values another owner sends (`witness.ts`). */
+  readonly witnessed?: readonly Partition[] | undefined;
 }
 
 export interface ListedKey {
   readonly key: ObjectKey;
   /** With its context (see `fillForClient`). Set only if values or heads are listed. */
   readonly container?: Container | undefined;
+  /** From a witness, in place of the container. */
+  readonly dot?: Dot | undefined;
 }
 
 /** The keys of one owner in a range. The page ends where a limit is reached, or after half of the time. */
@@ -50,45 +55,72 @@ export const SMALL_PAGE_KEYS = 101;
 export const isSmallPage = ({ partitions, limit }: Pick<ListRequest, 'partitions' | 'limit'>): boolean =>
   partitions.length === 1 && limit <= SMALL_PAGE_KEYS;
 
-/** A flag beside the kind of listing. */
+/** Tells whether the owner is a witness for one of the request's partitions. */
+export function witnessedIn({ partitions, witnessed = [] }: ListRequest): (partition: Partition) => boolean {
+  if (witnessed.length === 0 || witnessed.length === partitions.length) return () => witnessed.length > 0;
+  const all = new Set(witnessed);
+  return (partition) => all.has(partition);
+}
+
+/** Flags beside the kind of listing. */
 const REVERSE = 0x80;
+const HAS_WITNESSED = 0x40;
+const FLAGS = REVERSE | HAS_WITNESSED;
+
+/** What follows the key of an entry. */
+const FORM = { key: 0, container: 1, dot: 2 } as const;
 
 export function writeRequest(out: ByteWriter, request: ListRequest): void {
-  const { epoch, partitions, range, limit, order, listed } = request;
-  out.varint(epoch).u8(LISTED.indexOf(listed) | (order.isReverse ? REVERSE : 0));
+  const { epoch, partitions, range, limit, order, listed, witnessed = [] } = request;
+  const flags = (order.isReverse ? REVERSE : 0) | (witnessed.length > 0 ? HAS_WITNESSED : 0);
+  out.varint(epoch).u8(LISTED.indexOf(listed) | flags);
   out.varint(limit).string(range.from).string(range.to);
-  writeList(out, partitions, (partition) => out.varint(partition));
+  writePartitions(out, partitions);
+  if (witnessed.length > 0) writePartitions(out, witnessed);
 }
 
 export function readRequest(source: ByteReader): ListRequest {
   const sent = epochOf(source.varint());
   const code = source.u8();
-  const listed = LISTED[code & ~REVERSE];
+  const listed = LISTED[code & ~FLAGS];
   if (listed === undefined) throw new DecodeError('an unknown kind of listing');
   const limit = source.varint();
   const range = { from: readKey(source), to: readKey(source) };
-  const partitions = readList(source, () => partitionOf(source.varint()));
-  return { epoch: sent, partitions, range, limit, order: keyOrder(code >= REVERSE), listed };
+  const partitions = readPartitions(source);
+  const witnessed = code & HAS_WITNESSED ? readPartitions(source) : undefined;
+  return { epoch: sent, partitions, range, limit, order: keyOrder(code >= REVERSE), listed, witnessed };
 }
 
 export function writeReply(out: ByteWriter, { partitions, entries, next }: OwnedPage): void {
-  writeList(out, partitions, (partition) => out.varint(partition));
+  writePartitions(out, partitions);
   writeList(out, next === undefined ? [] : [next], (key) => out.string(key));
-  writeList(out, entries, ({ key, container }) => {
-    out.string(key).u8(container === undefined ? 0 : 1);
-    if (container !== undefined) writeContainer(out, container);
+  writeList(out, entries, ({ key, container, dot }) => {
+    out.string(key);
+    if (container !== undefined) writeContainer(out.u8(FORM.container), container);
+    else if (dot !== undefined) writeDot(out.u8(FORM.dot), dot);
+    else out.u8(FORM.key);
   });
 }
 
 export function readReply(source: ByteReader): OwnedPage {
-  const partitions = readList(source, () => partitionOf(source.varint()));
+  const partitions = readPartitions(source);
   const [next] = readList(source, () => readKey(source));
   const entries = readList(source, (): ListedKey => {
     const key = readKey(source);
-    return source.u8() === 0 ? { key } : { key, container: readContainer(source) };
+    const form = source.u8();
+    if (form > FORM.dot) throw new DecodeError('an unknown form of a listed key');
+    const container = form === FORM.container ? readContainer(source) : undefined;
+    return { key, container, dot: form === FORM.dot ? readDot(source) : undefined };
   });
   return { partitions, entries, next };
 }
+
+function writePartitions(out: ByteWriter, partitions: readonly Partition[]): void {
+  out.varint(partitions.length);
+  for (const partition of partitions) out.varint(partition);
+}
+
+const readPartitions = (source: ByteReader): Partition[] => readList(source, () => partitionOf(source.varint()));
 
 /** Bounds and cursors need not be existing keys. */
 const readKey = (source: ByteReader): ObjectKey => decodedObjectKey(source.string());

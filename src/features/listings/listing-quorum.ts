@@ -57,6 +57,11 @@ export class GroupTally implements PartitionQuery, OfGroup<GroupTally> {
     return this.missing === 0 ? [] : this.pending;
   }
 
+  /** Whether each set of replies that completes the page has one that is not from a witness. */
+  get allowsWitnesses(): boolean {
+    return this.quorum.kind === 'required' && this.requirements.length === 1;
+  }
+
   get count(): number {
     return this.responded.size;
   }

@@ -1,6 +1,7 @@
 import { bucketOf, keyOf, type ObjectKey, objectKey } from '../../core/ids.ts';
 import { keyOrder } from '../../core/key-order.ts';
 import { type KeyRange, keyRange } from '../../core/key-range.ts';
+import { sum } from '../../core/lists.ts';
 import type { QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { sharedPartitionKey } from '../../core/ring/partition-key.ts';
 import { pagedHeadIn } from '../../core/versions/version.ts';
@@ -15,7 +16,7 @@ import { withoutHeads } from '../collections/pages/whole-value.ts';
 import { openListCursor, sealListCursor } from './cursors.ts';
 import { type Found, KeySearch, type ListingDeps } from './key-search.ts';
 import type { ListedKey } from './list-request.ts';
-import { listedBytes, PAGE_BYTES } from './owned-keys.ts';
+import { listedBytes, PAGE_BYTES } from './page-values.ts';
 
 /** Maximum number of concurrent reads of keys on which owners differ: their values may be large. */
 const READS_MAX = 16;
@@ -104,7 +105,7 @@ class ListedPage {
     this.isComplete &&= found.isComplete;
     this.isDegraded ||= found.isDegraded;
     const mayRead = found.isComplete || !isRequired;
-    const toRead = found.entries.filter((one) => this.needsPages(one) || (mayRead && found.divergent.has(one.key)));
+    const toRead = found.entries.filter((one) => this.mustRead(one) || (mayRead && found.divergent.has(one.key)));
     let reads: Reads = new Map();
     for (const entry of found.entries) {
       if (this.entries.length === count) return;
@@ -127,8 +128,9 @@ class ListedPage {
 
   private add(entry: ListedKey, found: ListedEntry['found']): void {
     const { values } = this.request;
-    if (found === undefined ? this.needsPages(entry) : found.siblings.length === 0) return;
+    if (found === undefined ? this.mustRead(entry) : found.siblings.length === 0) return;
     if (entry.container !== undefined) this.bytes += listedBytes(entry.container, values === true);
+    else if (values) this.bytes += sum(found?.siblings.map(({ value }) => value.length) ?? []);
     if (found === undefined) this.entries.push(listedEntry(this.deps, this.view, entry));
     else this.entries.push({ key: keyOf(entry.key), ...(values ? { found } : {}) });
   }
@@ -145,7 +147,9 @@ class ListedPage {
     return new Map(await Promise.all(reads));
   }
 
-  private needsPages(entry: ListedKey): boolean {
+  /** Whether the entry lacks its value: only witnesses have listed the key, or the value has pages. */
+  private mustRead(entry: ListedKey): boolean {
+    if (entry.dot !== undefined) return true;
     return this.request.values === true && !this.search.isEventual && hasPagedValue(entry);
   }
 }

@@ -1,35 +1,28 @@
 /** An owner's part of a listing. */
 
-import { type Container, versionBytes } from '../../core/causality/container.ts';
-import { runCount } from '../../core/causality/dot-set.ts';
-import type { NodeId, ObjectKey, Partition } from '../../core/ids.ts';
-import { cutPage, inKeyOrder, type KeyPage, laggingSources } from '../../core/key-page.ts';
+import type { NodeId, Partition } from '../../core/ids.ts';
+import { cutPage, inKeyOrder, laggingSources } from '../../core/key-page.ts';
 import { bucketOfRange } from '../../core/key-range.ts';
 import { sum } from '../../core/lists.ts';
-import { totalsOfHead } from '../../core/pages/head.ts';
-import { hasCrdtEntries } from '../../core/versions/encoded-version.ts';
-import { pagedHeadIn } from '../../core/versions/version.ts';
 import { StoreError } from '../../platform/contracts/errors.ts';
 import { defineMethod } from '../../platform/rpc/method.ts';
 import type { CoordinatorDeps } from '../../replication/coordinator/coordinator-deps.ts';
 import type { OwnerMethod, OwnerQueries } from '../../replication/coordinator/queries/owner-queries.ts';
-import type { PartitionReplica } from '../../replication/replica/partition/partition-replica.ts';
-import type { BucketIndex } from './index/bucket-index.ts';
 import { IndexScan } from './index/index-scan.ts';
 import type { KeyIndexes } from './index/key-indexes.ts';
-import { type KeySource, SCAN_BYTES, type ScannedKey, unlessDamaged, YIELD_ENTRIES } from './key-source.ts';
+import { type KeySource, SCAN_BYTES, type ScannedKey, YIELD_ENTRIES } from './key-source.ts';
 import {
-  hasContainers,
   isSmallPage,
   type ListRequest,
   type OwnedPage,
   readReply,
   readRequest,
   SMALL_PAGE_KEYS,
+  witnessedIn,
   writeReply,
   writeRequest,
 } from './list-request.ts';
-import { fillForClient, RUN_BYTES } from './listed-context.ts';
+import { PageValues } from './page-values.ts';
 import { partitionsIn } from './partition-groups.ts';
 import { PartitionScan } from './partition-scan.ts';
 
@@ -43,7 +36,8 @@ export const listMethod = (indexes?: KeyIndexes): ListMethod => ({
   readRequest,
   writeReply,
   readReply,
-  workOf: ({ listed, partitions }) => `${listed} of ${partitions.length === 1 ? 'one' : 'many'}`,
+  workOf: ({ listed, partitions, witnessed }) =>
+    `${witnessed?.length === partitions.length ? 'dots' : listed} of ${partitions.length === 1 ? 'one' : 'many'}`,
 });
 
 /** Asks one owner. Undefined if it can read none of the partitions, or does not reply while the caller `waits`. */
@@ -73,10 +67,6 @@ export async function fetchPage(
 const SPREAD = 1.25;
 /** After these rounds, each reads twice as much as the last: one partition key may have all keys of the page. */
 const EVEN_ROUNDS = 3;
-/** The maximum size of the values in one page; one at least. */
-export const PAGE_BYTES = 1024 * 1024;
-/** How many values of a page are prefetched at once. They may turn out too large for it. */
-const PREFETCHES_MAX = 16;
 
 /**
  * Lists this node's keys in some of its partitions. Errors: conflict (as `Ownership.check`), storage-failed,
@@ -126,12 +116,15 @@ export async function scanOwned(
     if (laggingSources(sources, found, request).length > 0) sources = verified(sources);
   }
   const page = cutPage(found, sources, request);
-  const { entries, next } = hasContainers(listed) ? await withContainers(deps, page, request, endMs, index) : page;
+  const values = new PageValues(deps, listed, endMs);
+  const unfitting = await values.add(page.entries);
+  index?.notePage(values.bytes, values.count);
+  const { entries } = values;
   // The scan reads only the outline of a large value, so damage within one has not shown until now.
   const partitions = partitionsIn(verified(sources));
   return {
     entries: partitions.length === request.partitions.length ? entries : keysOf(partitions, entries),
-    next,
+    next: unfitting === undefined ? page.next : order.before(unfitting),
     partitions,
   };
 }
@@ -144,8 +137,9 @@ function isShortIndexedPage({ limit, range, listed }: ListRequest, indexes: KeyI
 }
 
 function sourcesOf(deps: CoordinatorDeps, request: ListRequest, indexes: KeyIndexes | undefined) {
+  const isWitnessed = witnessedIn(request);
   const scansOf = (partitions: readonly Partition[]): readonly KeySource[] =>
-    verified(partitions.map((partition) => new PartitionScan(deps, partition, request)));
+    verified(partitions.map((partition) => new PartitionScan(deps, partition, request, isWitnessed(partition))));
   const bucket =
     request.partitions.length > 1 && request.listed !== 'buckets' ? bucketOfRange(request.range) : undefined;
   const index = bucket === undefined ? undefined : indexes?.forListing(bucket);
@@ -175,50 +169,4 @@ export async function whenDurable(
   const page = await scan;
   await store.durable(store.lastSequence, replicas.ownership.durability(epoch));
   return page;
-}
-
-/** The page ends where the values exceed the limit. After `endMs`, it no longer queues for prefetches. */
-async function withContainers(
-  { replicas, store, clock }: CoordinatorDeps,
-  page: KeyPage<ScannedKey>,
-  { listed, order }: ListRequest,
-  endMs: number,
-  index: BucketIndex | undefined,
-): Promise<KeyPage<ScannedKey>> {
-  const entries: ScannedKey[] = [];
-  let bytes = 0;
-  let prefetchedUntil = 0;
-  let { next } = page;
-  for (const [i, scanned] of page.entries.entries()) {
-    if (i >= prefetchedUntil && scanned.container === undefined && store.isCold && clock.monotonicMs() < endMs) {
-      // The values so far tell how many more will probably fit.
-      const fitting = bytes === 0 ? 0 : Math.floor((i * Math.max(0, PAGE_BYTES - bytes)) / bytes);
-      const unread = page.entries.slice(i, i + fitting + 1).filter(({ container }) => container === undefined);
-      const group = unread.slice(0, PREFETCHES_MAX);
-      prefetchedUntil = page.entries.indexOf(group.at(-1) ?? scanned, i) + 1;
-      await Promise.all(group.map(({ partition, key }) => store.prefetch(partition, key)));
-    }
-    const { partition, key, container = containerNow(replicas.of(partition), key) } = scanned;
-    if (container === undefined) continue;
-    bytes += listedBytes(container, listed === 'values');
-    if (bytes > PAGE_BYTES && entries.length > 0) {
-      next = order.before(key);
-      break;
-    }
-    if (replicas.visible(key, container.siblings).length > 0) entries.push({ partition, key, container });
-  }
-  index?.notePage(bytes, entries.length);
-  return { entries, next };
-}
-
-/** What a key adds to a page. If the client gets values, it gets a paged value in place of its small head. */
-export function listedBytes({ siblings, context }: Container, hasValues: boolean): number {
-  const [first] = siblings;
-  const head = hasValues && first !== undefined && !hasCrdtEntries(siblings) ? pagedHeadIn(first.version) : undefined;
-  const pagedBytes = head === undefined ? 0 : totalsOfHead(head).contentBytes;
-  return versionBytes(siblings) + pagedBytes + RUN_BYTES * runCount(context);
-}
-
-function containerNow(replica: PartitionReplica, key: ObjectKey): Container | undefined {
-  return unlessDamaged(replica, key, () => fillForClient(replica.container(key), replica.causalClock));
 }

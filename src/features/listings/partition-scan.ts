@@ -32,6 +32,7 @@ export class PartitionScan implements KeySource {
     private readonly deps: CoordinatorDeps,
     private readonly partition: Partition,
     private readonly request: ListRequest,
+    private readonly isWitness: boolean,
   ) {
     const { range, order } = request;
     const replica = deps.replicas.of(partition);
@@ -96,7 +97,7 @@ export class PartitionScan implements KeySource {
     }
     this.lastKey = isPageKey(key) ? order.afterPrefix(objectKey(PAGES_BUCKET, '')) : key;
     if (isPageKey(key)) return;
-    const scanned = scannedKey(this.deps, replica, stored, listed);
+    const scanned = scannedKey(this.deps, replica, stored, listed, this.isWitness);
     if (scanned === undefined) this.hidden++;
     else if (listed !== 'buckets') this.found.push(scanned);
     else {

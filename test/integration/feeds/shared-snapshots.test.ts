@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { FeedEvent } from '../../../src/features/feeds/change-feed.ts';
 import { LoadProgress } from '../../../src/features/feeds/load-progress.ts';
-import { PAGE_BYTES } from '../../../src/features/listings/owned-keys.ts';
+import { PAGE_BYTES } from '../../../src/features/listings/page-values.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { put, valuesOf } from '../../support/requests.ts';
 

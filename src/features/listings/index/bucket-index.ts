@@ -1,16 +1,18 @@
 import sortedBtree from 'sorted-btree';
+import type { Dot } from '../../../core/causality/dot.ts';
 import { compareKeys, decodedObjectKey, type ObjectKey, type Partition } from '../../../core/ids.ts';
 import type { KeyOrder } from '../../../core/key-order.ts';
 import { CheckedPartitions } from './checked-partitions.ts';
+import { IndexSlots, type Slot } from './index-slots.ts';
 
 const BTree = sortedBtree.default;
 
-/** The memory of an entry without its key's text: the string's header, and the slots in a leaf of the tree. */
-export const ENTRY_BYTES = 64;
+/** The memory of an entry without its key's text: the string's header, the places in a leaf of the tree, and a slot. */
+export const ENTRY_BYTES = 80;
 /** How much of the size of large values a page of small ones leaves. A bucket may have both, under other prefixes. */
 const KEPT_SHARE = 0.99;
 
-export type Candidate = readonly [key: ObjectKey, partition: Partition];
+export type Candidate = readonly [key: ObjectKey, slot: Slot];
 
 /** What was true of a partition when its keys were collected. If any of it changes, they are collected again. */
 export interface PartitionStamp {
@@ -21,7 +23,8 @@ export interface PartitionStamp {
 
 /**
  * This node's keys of one bucket, in order across partitions (rule index-has-all-keys). It only names candidates: it may
- * have keys whose values have expired, but of a complete partition it lacks none with a value.
+ * have keys whose values have expired, but of a complete partition it lacks none with a value. It also has the dots
+ * that a witness sends.
  */
 export class BucketIndex {
   /** The estimated memory. */
@@ -33,7 +36,8 @@ export class BucketIndex {
   /** The size of an entry in the recent page with the largest values. */
   listedBytes = 0;
   readonly checked = new CheckedPartitions();
-  private readonly keys = new BTree<ObjectKey, Partition>(undefined, compareKeys);
+  readonly slots = new IndexSlots();
+  private readonly keys = new BTree<ObjectKey, Slot>(undefined, compareKeys);
   private readonly stamps: (PartitionStamp | undefined)[];
 
   constructor(
@@ -53,9 +57,10 @@ export class BucketIndex {
     return this.size === 0 ? ENTRY_BYTES : (this.bytes - this.stamps.length * ENTRY_BYTES) / this.size;
   }
 
-  /** Returns by how much the memory has grown. */
-  set(key: ObjectKey, partition: Partition, isCandidate: boolean): number {
-    const isChanged = isCandidate ? this.keys.set(compactCopy(key), partition, false) : this.keys.delete(key);
+  /** `dot`: see `witnessDot`. Returns by how much the memory has grown. */
+  set(key: ObjectKey, partition: Partition, isCandidate: boolean, dot?: Dot): number {
+    const { keys, slots } = this;
+    const isChanged = isCandidate ? keys.set(compactCopy(key), slots.slotOf(partition, dot)) : keys.delete(key);
     if (!isChanged) return 0;
     const added = (isCandidate ? 1 : -1) * (ENTRY_BYTES + textBytes(key));
     this.bytes += added;

@@ -1,3 +1,6 @@
+import { tryDecode } from '../../../core/bytes.ts';
+import { decodeContainer } from '../../../core/causality/container.ts';
+import type { Dot } from '../../../core/causality/dot.ts';
 import { compareKeys, type ObjectKey, type Partition } from '../../../core/ids.ts';
 import { keyRange } from '../../../core/key-range.ts';
 import { isTombstoneRecord } from '../../../core/versions/tombstone.ts';
@@ -6,6 +9,7 @@ import type { PacedJob, Pacer } from '../../../platform/scheduling/pacer.ts';
 import { TICK_BUDGET_MS } from '../../../platform/scheduling/tick-budget.ts';
 import type { CoordinatorDeps } from '../../../replication/coordinator/coordinator-deps.ts';
 import { isIntact, SCAN_BYTES } from '../key-source.ts';
+import { witnessDot } from '../witness.ts';
 import type { BucketIndex } from './bucket-index.ts';
 
 /** The share of the node's time that a build takes. */
@@ -32,7 +36,7 @@ export class IndexBuild {
     private readonly deps: BuildDeps,
     private readonly pace: BuildPace,
     private readonly index: BucketIndex,
-    private readonly add: (key: ObjectKey, partition: Partition) => void,
+    private readonly add: (key: ObjectKey, partition: Partition, dot: Dot | undefined) => void,
   ) {}
 
   async run(): Promise<void> {
@@ -61,9 +65,10 @@ export class IndexBuild {
       const found = tryStore(() => deps.store.scanOutlines(partition, after, { limit, bytesMax: SCAN_BYTES }));
       if (found === undefined) return;
       const inBucket = found.filter(({ key }) => compareKeys(key, to) < 0);
-      for (const { key, object } of inBucket) {
+      for (const { key, object, isOutline } of inBucket) {
         if (object === undefined) damaged.note(key);
-        else if (!index.isDropped && !isTombstoneRecord(object)) this.add(key, partition);
+        else if (!index.isDropped && !isTombstoneRecord(object))
+          this.add(key, partition, isOutline ? undefined : dotIn(object));
         after = key;
       }
       const isDone = found.length === 0 || inBucket.length < found.length;
@@ -80,3 +85,5 @@ export class IndexBuild {
     await job.rest();
   }
 }
+
+const dotIn = (object: Uint8Array): Dot | undefined => tryDecode(() => witnessDot(decodeContainer(object).siblings));

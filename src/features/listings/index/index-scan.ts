@@ -9,13 +9,14 @@ import {
   workOf,
   YIELD_ENTRIES,
 } from '../key-source.ts';
-import type { ListRequest } from '../list-request.ts';
+import { type ListRequest, witnessedIn } from '../list-request.ts';
 import type { BucketIndex } from './bucket-index.ts';
+import { partitionIn } from './index-slots.ts';
 
-/** The work of passing the key of a partition that was not requested, in entries. */
+/** The work of passing a key of the index, in entries. */
 const SKIP_WORK = 1 / 16;
 
-/** Finds the keys of many partitions by their bucket's index, with one read for each candidate. */
+/** Finds the keys of many partitions by their bucket's index, with one read for each candidate that needs one. */
 export class IndexScan implements KeySource {
   partitions: readonly Partition[] = [];
   /** The requested partitions that can be listed, but of which the index may lack keys. */
@@ -26,6 +27,7 @@ export class IndexScan implements KeySource {
   private readonly served: Float64Array;
   /** The same for earlier scans of the index, as long as nothing has changed. */
   private readonly checked: Float64Array | undefined;
+  private readonly isWitnessed: (partition: Partition) => boolean;
 
   /** Errors: conflict (as `Ownership.check`). */
   constructor(
@@ -37,6 +39,7 @@ export class IndexScan implements KeySource {
     const checked = index.checked.marksFor(deps, request.epoch);
     this.served = served;
     this.checked = checked;
+    this.isWitnessed = witnessedIn(request);
     this.next = request.order.startOf(request.range);
     this.partitions = request.partitions.filter((partition) => {
       const mark = checked?.[partition] || this.check(partition);
@@ -82,23 +85,40 @@ export class IndexScan implements KeySource {
    */
   advance(count: number): number {
     const { range, order } = this.request;
-    const { store, replicas } = this.deps;
     const [start, end] = [this.next ?? order.endOf(range), order.endOf(range)];
     const wanted = this.found.length + count;
+    // The index keeps the dot of a lost record until the key is written again, and no commit may tell of its delete.
+    const hasExactDots = this.deps.replicas.damaged.lostKeys.detected === 0;
     let work = 0;
-    for (const [key, partition] of this.index.from(start, order)) {
+    let passed: ObjectKey | undefined;
+    for (const [key, slot] of this.index.from(start, order)) {
       if (!order.isBefore(key, end)) break;
+      const partition = partitionIn(slot);
       const isServed = this.served[partition] !== 0;
-      if (work >= YIELD_ENTRIES || (isServed && this.found.length >= wanted)) return work;
-      const replica = replicas.of(partition);
-      const stored = isServed ? unlessDamaged(replica, key, () => store.readOutline(partition, key)) : undefined;
-      const scanned = stored && scannedKey(this.deps, replica, stored, this.request.listed);
-      if (scanned !== undefined) this.found.push(scanned);
-      work += stored === undefined ? SKIP_WORK : workOf(stored);
-      this.next = order.after(key);
+      if (work >= YIELD_ENTRIES || (isServed && this.found.length >= wanted)) {
+        if (passed !== undefined) this.next = order.after(passed);
+        return work;
+      }
+      passed = key;
+      work += SKIP_WORK;
+      if (!isServed) continue;
+      const dot = hasExactDots && this.isWitnessed(partition) ? this.index.slots.dotIn(slot) : undefined;
+      if (dot === undefined) work += this.read(partition, key);
+      else this.found.push({ partition, key, container: undefined, dot });
     }
     this.next = undefined;
     return work;
+  }
+
+  /** Returns the work that this took, in entries. */
+  private read(partition: Partition, key: ObjectKey): number {
+    const { deps } = this;
+    const replica = deps.replicas.of(partition);
+    const stored = unlessDamaged(replica, key, () => deps.store.readOutline(partition, key));
+    if (stored === undefined) return 0;
+    const scanned = scannedKey(deps, replica, stored, this.request.listed, this.isWitnessed(partition));
+    if (scanned !== undefined) this.found.push(scanned);
+    return workOf(stored);
   }
 
   /** After a resync or damage, the partition's keys are collected again. */

@@ -1,9 +1,11 @@
 import type { Container } from '../../../core/causality/container.ts';
+import type { Dot } from '../../../core/causality/dot.ts';
 import { bucketOf, type ObjectKey, type Partition } from '../../../core/ids.ts';
 import { sum } from '../../../core/lists.ts';
 import { hasOnlyTombstones } from '../../../core/versions/tombstone.ts';
 import { tryStore } from '../../../platform/contracts/errors.ts';
 import type { Logger, Timer } from '../../../platform/contracts/ports.ts';
+import { witnessDot } from '../witness.ts';
 import { BucketIndex, ENTRY_BYTES } from './bucket-index.ts';
 import { type BuildDeps, type BuildPace, IndexBuild } from './index-build.ts';
 
@@ -89,14 +91,14 @@ export class KeyIndexes {
   /** Call it within each commit. */
   onChanged(partition: Partition, key: ObjectKey, after: Container): void {
     const index = this.indexes.size === 0 ? undefined : this.indexes.get(bucketOf(key));
-    if (index !== undefined) this.set(index, key, partition, !hasOnlyTombstones(after));
+    if (index !== undefined) this.set(index, key, partition, !hasOnlyTombstones(after), witnessDot(after.siblings));
   }
 
   /** Adds the incomplete partitions that can be read, in the background. */
   complete(index: BucketIndex): void {
     if (index.isBuilding) return;
     index.isBuilding = true;
-    const add = (key: ObjectKey, partition: Partition): void => this.set(index, key, partition, true);
+    const add = (key: ObjectKey, partition: Partition, dot?: Dot): void => this.set(index, key, partition, true, dot);
     const build = new IndexBuild(this.deps, this.limits, index, add);
     this.builds = this.builds.then(() => build.run()).catch(this.deps.onFatal);
   }
@@ -143,8 +145,8 @@ export class KeyIndexes {
     return sum(owned.map((partition) => tryStore(() => store.counts.of(partition, bucket).keys) ?? 0));
   }
 
-  private set(index: BucketIndex, key: ObjectKey, partition: Partition, isCandidate: boolean): void {
-    this.bytes += index.set(key, partition, isCandidate);
+  private set(index: BucketIndex, key: ObjectKey, partition: Partition, isCandidate: boolean, dot?: Dot): void {
+    this.bytes += index.set(key, partition, isCandidate, dot);
     if (this.bytes <= this.limits.bytesMax) return;
     for (const newest of [...this.indexes.values()].reverse())
       if (this.bytes > this.limits.bytesMax) this.evict(newest);

@@ -32,7 +32,8 @@ export interface OwnerMethod<Request, Reply> extends Method {
 }
 
 interface OwnerQuestion<Query extends PartitionQuery, Request, Reply> extends Question<Query, Reply> {
-  requestFor(batch: readonly Query[]): Request;
+  /** `seconding`: see {@link QueryCall.seconding}. */
+  requestFor(batch: readonly Query[], seconding: readonly Query[]): Request;
 }
 
 /** Runs {@link QueryMachine}s, and remembers how long their calls take and which owners were late. */
@@ -67,7 +68,8 @@ export class OwnerQueries {
     const late = await new Promise<readonly NodeId[]>((done, failed) =>
       drive<QueryCall<Query>, Reply, readonly NodeId[]>(this.deps, {
         machine: new QueryMachine(self, question, this.currentOrder()),
-        channels: ({ batch }) => this.channelOf(method, question.requestFor(batch), isSmall, () => hasEnded),
+        channels: ({ batch, seconding }) =>
+          this.channelOf(method, question.requestFor(batch, seconding), isSmall, () => hasEnded),
         timeoutMs,
         done,
         failed,
@@ -117,7 +119,7 @@ export class OwnerQueries {
       call: (to, body, timeoutMs, done) => deps.calls.call(to, method, body, timeoutMs, done),
       decode(body) {
         // A copy, because the message's buffer is reused.
-        const source = new ByteReader(Uint8Array.from(body.rest()));
+        const source = new ByteReader(Buffer.from(body.rest()));
         const reply = method.readReply(source);
         source.end();
         return reply;

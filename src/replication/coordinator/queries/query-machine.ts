@@ -1,4 +1,5 @@
 import type { NodeId } from '../../../core/ids.ts';
+import { memoized } from '../../../core/memoized.ts';
 import { type Effect, type Machine, NO_EFFECTS, type RequestEvent } from '../driver/machine.ts';
 
 /** For one partition, or for several with the same owners. */
@@ -30,6 +31,8 @@ export interface Question<Query extends PartitionQuery, Reply> {
 export interface QueryCall<Query> {
   readonly to: NodeId;
   batch: readonly Query[];
+  /** The queries of the batch that begin now, and ask a better owner at the same time. */
+  readonly seconding: readonly Query[];
   isLate: boolean;
 }
 
@@ -105,18 +108,19 @@ export class QueryMachine<Query extends PartitionQuery, Reply>
     const working = new Map<Query, number>();
     for (const { batch, isLate } of this.inFlight)
       if (!isLate) for (const query of batch) working.set(query, (working.get(query) ?? 0) + 1);
-    const batches = new Map<NodeId, Query[]>();
+    const byOwner = new Map<NodeId, { to: NodeId; batch: Query[]; seconding: Query[]; isLate: boolean }>();
     for (const [query, asked] of this.asked) {
       const wanted = query.missing - (working.get(query) ?? 0);
       if (wanted <= 0) continue;
       this.asked.set(query, asked + wanted);
-      for (const owner of this.inOrder(query).slice(asked, asked + wanted)) {
-        const batch = batches.get(owner) ?? [];
-        batch.push(query);
-        batches.set(owner, batch);
+      const owners = this.inOrder(query).slice(asked, asked + wanted);
+      for (const to of owners) {
+        const call = memoized(byOwner, to, () => ({ to, batch: [], seconding: [], isLate: false }));
+        call.batch.push(query);
+        if (asked === 0 && to !== owners[0]) call.seconding.push(query);
       }
     }
-    const calls = Array.from(batches, ([to, batch]) => ({ to, batch, isLate: false }));
+    const calls = [...byOwner.values()];
     return calls.sort((one, other) => Number(one.to === this.self) - Number(other.to === this.self));
   }
 
