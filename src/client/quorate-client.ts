@@ -54,6 +54,7 @@ import { readInBatch, writeInBatch } from './many-keys/batched-calls.ts';
 import { CallBatcher } from './many-keys/call-batcher.ts';
 import { changeFeed } from './many-keys/change-feed.ts';
 import { PACKED_OR_JSON } from './many-keys/decoded-body.ts';
+import { linesInOrder } from './many-keys/lines-in-order.ts';
 import {
   allPages,
   type ListedEntry,
@@ -64,7 +65,7 @@ import {
   listPage,
 } from './many-keys/listing.ts';
 import { PrefixDeletion } from './many-keys/prefix-deletion.ts';
-import { linesInOrder, type ScannedPage, scan } from './many-keys/scan.ts';
+import { type ScannedPage, type ScanPosition, scan } from './many-keys/scan.ts';
 import { type ChangeFeed, startFeed } from './many-keys/start-feed.ts';
 import { type Credentials, credentialsOf } from './requests/credentials.ts';
 import { Hedging } from './requests/hedging.ts';
@@ -478,19 +479,23 @@ export class QuorateClient extends ClusterAdmin {
    */
   async list(bucket: string, options: ListOptions = {}): Promise<ListPage> {
     checkOptions(options, 'list');
+    return this.pageOf(bucket, options);
+  }
+
+  private async pageOf(bucket: string, options: ListOptions & ScanPosition): Promise<ListPage> {
     const accept = options.values ? PACKED_OR_JSON : 'application/json';
     return this.listAs(bucket, options, accept, (response) => listPage(response, bucket));
   }
 
   private listAs<Page extends ScannedPage>(
     bucket: string,
-    options: ListOptions,
+    options: ListOptions & ScanPosition,
     accept: string,
     pageOf: (response: NodeResponse) => Page,
   ): Promise<Page> {
-    const { timeoutMs, signal, ...query } = options;
+    const { timeoutMs, signal, nextPartition, ...query } = options;
     const path = bucketPath(bucket);
-    const use = { bucket, key: listedPartitionKey(bucket, options), partition: options.partition };
+    const use = { bucket, key: listedPartitionKey(bucket, options), partition: nextPartition ?? options.partition };
     const call = { path, query, timeoutMs, signal, headers: { accept }, use };
     return this.calls.readAll(
       { method: 'GET', hedgeAs: 'listing', ...call },
@@ -508,7 +513,7 @@ export class QuorateClient extends ClusterAdmin {
 
   private scanUntil(signal: AbortSignal | undefined, bucket: string, options: ScanOptions) {
     return scan(
-      (position) => this.list(bucket, { ...options, signal, ...position }),
+      (position) => this.pageOf(bucket, { ...options, signal, ...position }),
       () => this.partitionsToScan(bucket, options),
     );
   }

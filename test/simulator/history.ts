@@ -42,6 +42,8 @@ export type Answer =
       readonly fallbacks: number;
       readonly epoch: Epoch;
       readonly n: number;
+      /** Of a listed key: how many owners agree on its siblings. Its context is that of one. */
+      readonly agreeing?: number;
     }
   | {
       readonly kind: 'written';

@@ -158,6 +158,7 @@ export const REQUIRED_STATES: readonly string[] = [
   'answer: written',
   'siblings were read',
   'a listing was whole',
+  'a listing by partition was whole',
   'a listing lacked partitions',
   'a read was hedged',
   'a read was explained',

@@ -1,8 +1,9 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { compareKeys } from '../../core/ids.ts';
+import { linesInOrder } from './lines-in-order.ts';
 import type { ListedLines } from './listing.ts';
-import { linesInOrder, type ScanPosition } from './scan.ts';
+import type { ScanPosition } from './scan.ts';
 
 interface Line {
   readonly key: string;

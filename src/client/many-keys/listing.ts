@@ -16,6 +16,8 @@ export interface ListPage {
   readonly entries: readonly ListedEntry[];
   /** The cursor of the next page; missing on the last one. Even a short or empty page may have one. */
   readonly cursor?: string;
+  /** Only from `scan`: the partition in which `cursor` continues. */
+  readonly nextPartition?: number;
   /** False: keys may be missing or outdated, because too few owners of some partitions responded. */
   readonly complete: boolean;
   /** Without `r`: fewer owners responded than the bucket's `r`, so recent writes may be missing. */
@@ -70,9 +72,19 @@ export function listPage(response: NodeResponse, bucket: string): ListPage {
   return { keys: Array.isArray(keys) ? keys.map(String) : entries.map(({ key }) => key), entries, ...pageEnd };
 }
 
-function pageEndOf({ cursor, complete, degraded }: Fields): Omit<ListPage, 'keys' | 'entries'> | undefined {
+function pageEndOf({
+  cursor,
+  nextPartition,
+  complete,
+  degraded,
+}: Fields): Omit<ListPage, 'keys' | 'entries'> | undefined {
   if (typeof complete !== 'boolean') return undefined;
-  return { ...(typeof cursor === 'string' && { cursor }), complete, ...(degraded === true && { degraded }) };
+  return {
+    ...(typeof cursor === 'string' && { cursor }),
+    ...(typeof nextPartition === 'number' && { nextPartition }),
+    complete,
+    ...(degraded === true && { degraded }),
+  };
 }
 
 function entryOf(item: unknown, response: NodeResponse, bucket: string): ListedEntry {

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { ClientError } from '../client-error.ts';
 import { type ScannedPage, type ScanPosition, scan } from './scan.ts';
 
 interface Page extends ScannedPage {
@@ -9,21 +10,31 @@ interface Page extends ScannedPage {
  * A bucket whose partitions have this many pages each. `asked`: the present and the maximum number of concurrent
  * requests.
  */
-function aBucket(pages: number, { fails }: { readonly fails?: string } = {}) {
+function aBucket(count: number, pages: number, { fails = '', isInUpgrade = false } = {}) {
   const positions: ScanPosition[] = [];
   const asked = { now: 0, most: 0 };
+  const inPartitionOrder = ({ partition, partitions = partition === undefined ? count : 1, cursor }: ScanPosition) => {
+    const first = partition ?? 0;
+    const at = Math.max(first * pages, Number(cursor ?? 0));
+    const next = { cursor: String(at + 1), nextPartition: Math.floor((at + 1) / pages) };
+    return { name: `${Math.floor(at / pages)}/${at % pages}`, ...(next.nextPartition < first + partitions && next) };
+  };
+  const inKeyOrder = ({ partition, cursor = '0' }: ScanPosition) => ({
+    name: `${partition ?? 'all'}/${cursor}`,
+    ...(Number(cursor) + 1 < pages && { cursor: String(Number(cursor) + 1) }),
+  });
   const list = async (position: ScanPosition): Promise<Page> => {
     positions.push(position);
     asked.most = Math.max(asked.most, ++asked.now);
     await new Promise((resolve) => setImmediate(resolve));
     asked.now--;
-    const { partition, cursor = '0' } = position;
-    const name = `${partition ?? 'all'}/${cursor}`;
-    if (name === fails) throw new Error(name);
-    const next = Number(cursor) + 1;
-    return { name, complete: true, ...(next < pages ? { cursor: String(next) } : {}) };
+    if (isInUpgrade && position.order)
+      throw new ClientError({ code: 'bad-parameter', title: '', detail: '', field: 'order' });
+    const page = position.order ? inPartitionOrder(position) : inKeyOrder(position);
+    if (page.name === fails) throw new Error(page.name);
+    return { ...page, complete: true };
   };
-  return { places: positions, asked, list };
+  return { positions, asked, list, pages: () => scan(list, async () => count) };
 }
 
 async function namesOf(pages: AsyncIterable<Page>): Promise<readonly string[]> {
@@ -32,35 +43,44 @@ async function namesOf(pages: AsyncIterable<Page>): Promise<readonly string[]> {
   return names;
 }
 
+const pagesOf = (count: number, pages: readonly number[]): readonly (readonly string[])[] =>
+  Array.from({ length: count }, (_, partition) => pages.map((page) => `${partition}/${page}`));
+
 it('a bucket of one page takes one request', async () => {
-  const { places: positions, list } = aBucket(1);
+  const { positions, list } = aBucket(1, 1);
   const partitions = async (): Promise<number> => Promise.reject(new Error('was asked for'));
-  expect(await namesOf(scan(list, partitions))).toEqual(['all/0']);
-  expect(positions).toEqual([{}]);
+  expect(await namesOf(scan(list, partitions))).toEqual(['0/0']);
+  expect(positions).toEqual([{ order: 'partition' }]);
 });
 
-it('a bucket of a few pages takes no request for each partition', async () => {
-  expect(await namesOf(scan(aBucket(3).list, async () => 256))).toEqual(['all/0', 'all/1', 'all/2']);
+it.each([1, 3, 20, 256])('%i partitions are each listed in order, at most eight at a time', async (count) => {
+  const { asked, pages } = aBucket(count, 3);
+  const names = await namesOf(pages());
+  const byPartition = Array.from({ length: count }, (_, at) => names.filter((name) => name.startsWith(`${at}/`)));
+  expect([byPartition, asked.most]).toEqual([pagesOf(count, [0, 1, 2]), Math.min(8, count)]);
 });
 
-it('behind the first pages, each partition is listed to its end, some at a time', async () => {
-  const { asked, list } = aBucket(6);
-  const names = await namesOf(scan(list, async () => 20));
-  const rest = Array.from({ length: 20 }, (_, i) => [3, 4, 5].map((page) => `${i}/${page}`)).flat();
-  expect(names.toSorted()).toEqual(['all/0', 'all/1', 'all/2', ...rest].toSorted());
-  for (let i = 0; i < 20; i++)
-    expect(names.filter((name) => name.startsWith(`${i}/`))).toEqual([`${i}/3`, `${i}/4`, `${i}/5`]);
-  expect(asked.most).toBe(8);
+it('a request names the partition of its cursor, so that it can go to an owner', async () => {
+  const { positions, pages } = aBucket(20, 2);
+  await namesOf(pages());
+  const named = positions.slice(1).map(({ partition, nextPartition }) => nextPartition ?? partition);
+  expect(new Set(named).size).toBe(20);
+});
+
+it('a cluster in an upgrade is listed in the order of keys, and each partition by itself after the first page', async () => {
+  const { asked, pages } = aBucket(20, 3, { isInUpgrade: true });
+  const names = await namesOf(pages());
+  expect([names.toSorted(), asked.most]).toEqual([['all/0', ...pagesOf(20, [1, 2]).flat()].toSorted(), 8]);
 });
 
 it('an error ends it, and the other requests', async () => {
-  const { places: positions, list } = aBucket(6, { fails: '3/4' });
-  await expect(namesOf(scan(list, async () => 20))).rejects.toThrow('3/4');
+  const { positions, pages } = aBucket(20, 6, { fails: '3/4' });
+  await expect(namesOf(pages())).rejects.toThrow('3/4');
   expect(positions.at(-1)?.signal?.aborted).toBe(true);
 });
 
 it('whoever has enough ends the other requests', async () => {
-  const { places: positions, list } = aBucket(6);
-  for await (const { name } of scan(list, async () => 20)) if (!name.startsWith('all/')) break;
+  const { positions, pages } = aBucket(20, 6);
+  for await (const { name } of pages()) if (name !== '0/0') break;
   expect(positions.at(-1)?.signal?.aborted).toBe(true);
 });

@@ -9,7 +9,8 @@ import { requireView } from '../../replication/coordinator/coordinator-deps.ts';
 import { requireClientView } from '../../replication/coordinator/outdated-view.ts';
 import type { MembershipView } from '../../replication/membership/membership-view.ts';
 import { checkNotDeleting } from '../../replication/replica/deleted-buckets.ts';
-import { type ListingDeps, partitionsOf } from '../listings/key-search.ts';
+import type { ListingDeps } from '../listings/key-search.ts';
+import { partitionsOf } from '../listings/partition-groups.ts';
 import { type BucketRow, COUNT_KEYS, type CountsRequest, type PartitionCounts } from './owned-counts.ts';
 
 /** The most buckets without properties in one page. */

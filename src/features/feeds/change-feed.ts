@@ -6,7 +6,7 @@
  *
  * 1. A partition is read from one owner that has all that the reader has seen. Another could show an earlier state.
  * 2. If no such owner remembers all missing writes, the reader gets a snapshot of the partition, then the changes
- *    since. Snapshots follow one another, and small ones share a step.
+ *    since. Snapshots follow one another, and a step has as many as fill a page.
  * 3. Readers at the same position share the work: each step is computed once.
  * 4. A feed within one partition key queries only that partition. Its clocks of the others never advance, so its cursor
  *    claims no write that a feed with another prefix would have to send.
@@ -28,9 +28,9 @@ import type { OwnerQueries } from '../../replication/coordinator/queries/owner-q
 import type { MembershipView } from '../../replication/membership/membership-view.ts';
 import { withoutHeads } from '../collections/pages/whole-value.ts';
 import { type LinearizableDeps, readLinearizable } from '../linearizable/requests/requests.ts';
-import { partitionsOf } from '../listings/key-search.ts';
 import type { ListedKey } from '../listings/list-request.ts';
 import { listedEntry } from '../listings/listing.ts';
+import { partitionsOf } from '../listings/partition-groups.ts';
 import {
   ChangeQueries,
   type DueSnapshot,
@@ -43,7 +43,6 @@ import {
 } from './change-queries.ts';
 import { type ChangeSignal, nameOfPartitionKey } from './change-signal.ts';
 import { openFeedCursor, sealFeedCursor } from './feed-cursors.ts';
-import { afterPage, afterWastedPage, NO_SNAPSHOTS, type SnapshotSizes, snapshotsPerPage } from './snapshot-sizes.ts';
 
 /** `since` is `now`, `beginning` or a cursor. */
 export interface FeedRequest {
@@ -86,8 +85,6 @@ export interface FeedStep {
   readonly events: readonly FeedEvent[];
   readonly positions: readonly FeedPosition[];
   readonly cursor: string;
-  /** Set while snapshots are due. */
-  readonly sizes?: SnapshotSizes | undefined;
 }
 
 /** A reader that was woken waits this long, so that one step carries a whole burst of changes. */
@@ -172,7 +169,7 @@ export class ChangeFeeds {
   private async run(request: FeedRequest, after: FeedStep, idleMs: number): Promise<FeedStep> {
     const { clock } = this.deps;
     const endMs = clock.monotonicMs() + idleMs;
-    let { positions, sizes } = after;
+    let { positions } = after;
     const isFirst = positions.some(({ kind }) => kind === 'now');
     for (;;) {
       let woken = false;
@@ -183,8 +180,8 @@ export class ChangeFeeds {
       const scope = this.scopeOf(request);
       const cancel = this.signal.next(scope.signalName, () => wake());
       try {
-        const polled = await this.poll(scope, view, positions, sizes);
-        ({ positions, sizes } = polled);
+        const polled = await this.poll(scope, view, positions);
+        ({ positions } = polled);
         const leftMs = endMs - clock.monotonicMs();
         const hasStarted = !positions.some(({ kind }) => kind === 'now');
         if (hasStarted && (polled.events.length > 0 || leftMs <= 0 || isFirst))
@@ -210,9 +207,9 @@ export class ChangeFeeds {
   }
 
   /** Encodes no cursor for an idle reader. */
-  private stepAfter(last: FeedStep, bucket: string, { events, positions, sizes }: PollResult): FeedStep {
+  private stepAfter(last: FeedStep, bucket: string, { events, positions }: PollResult): FeedStep {
     const isIdle = positions.every((position, index) => isSamePosition(position, last.positions[index]));
-    return { ...(isIdle ? { events, positions, cursor: last.cursor } : this.stepOf(bucket, events, positions)), sizes };
+    return isIdle ? { events, positions, cursor: last.cursor } : this.stepOf(bucket, events, positions);
   }
 
   private stepOf(bucket: string, events: readonly FeedEvent[], positions: readonly FeedPosition[]): FeedStep {
@@ -233,12 +230,7 @@ export class ChangeFeeds {
     };
   }
 
-  private async poll(
-    scope: FeedScope,
-    view: MembershipView,
-    positions: readonly FeedPosition[],
-    sizes = NO_SNAPSHOTS,
-  ): Promise<PollResult> {
+  private async poll(scope: FeedScope, view: MembershipView, positions: readonly FeedPosition[]): Promise<PollResult> {
     const next = [...positions];
     const events: FeedEvent[] = [];
     let hasMore = false;
@@ -276,13 +268,12 @@ export class ChangeFeeds {
     }
     if (due.length === 0) return { events, positions: next, hasMore, isBehind };
     // One page at a time. The other partitions keep their positions: an owner with their changes may return.
-    const sent = await this.firstSnapshotPage(scope, view, due, sizes);
+    const sent = await this.firstSnapshotPage(scope, view, due);
     for (const [partition, position] of sent.positions) next[partition] = position;
     const isSent = sent.positions.size > 0;
     return {
       events: events.concat(sent.events),
       positions: next,
-      sizes: sent.sizes,
       hasMore: hasMore || isSent,
       isBehind: isBehind || !isSent,
     };
@@ -300,38 +291,35 @@ export class ChangeFeeds {
     return { ...position, waitsSinceMs, late: result.late };
   }
 
-  /** Tries as many snapshots as will probably fit into a page, and then each alone, until some keys can be sent. */
+  /** Tries the snapshots of one owner together, and then each alone, until some keys can be sent. */
   private async firstSnapshotPage(
     scope: FeedScope,
     view: MembershipView,
     due: readonly DueSnapshot[],
-    before: SnapshotSizes,
   ): Promise<SentPage> {
-    const fitting = snapshotsPerPage(before);
-    const together = fitting > 1 ? this.queries.ofFirstOwner(view, due).slice(0, fitting) : [];
-    let sizes = before;
-    for (const some of [...(together.length > 1 ? [together] : []), ...due.map((one) => [one])]) {
-      const sent = await this.snapshotPage(scope, view, some, sizes);
+    // A reader gets one snapshot at a time.
+    const unfinished = due.filter(isUnfinished);
+    const together = unfinished.length > 0 ? [] : this.queries.ofFirstOwner(view, due);
+    const alone = [...unfinished, ...due.filter((one) => !isUnfinished(one))].map((one) => [one]);
+    for (const some of together.length > 1 ? [together, ...alone] : alone) {
+      const sent = await this.snapshotPage(scope, view, some);
       if (sent !== undefined) return sent;
-      if (some === together) sizes = afterWastedPage(sizes);
     }
-    return { events: [], positions: new Map(), sizes };
+    return { events: [], positions: new Map() };
   }
 
-  /** Undefined if no owner can send the keys at present, or if they are of several snapshots and exceed a page. */
+  /** Undefined if no owner can send the keys at present. */
   private async snapshotPage(
     scope: FeedScope,
     view: MembershipView,
     due: readonly DueSnapshot[],
-    sizes: SnapshotSizes,
   ): Promise<SentPage | undefined> {
-    const unfinished = due.find(({ from }) => from?.next !== undefined);
+    const unfinished = due.find(isUnfinished);
     const page = await this.queries.snapshotPage(scope, view, due);
     // Restarts the snapshot, perhaps with another owner.
     if (page === undefined)
-      return unfinished && { events: [], positions: new Map([[unfinished.partition, NEW_SNAPSHOT]]), sizes };
-    const { snapshots, entries, next } = page;
-    if (next !== undefined && due.length > 1) return undefined;
+      return unfinished && { events: [], positions: new Map([[unfinished.partition, NEW_SNAPSHOT]]) };
+    const { snapshots, entries, end } = page;
     const changed = await this.changeEvents(scope, view, entries);
     if (changed === undefined) return undefined;
     const changesOf = groupedBy(changed, ({ partition }) => partition);
@@ -345,6 +333,7 @@ export class ChangeFeeds {
       const shown = shownOf.get(partition)?.flatMap(({ container }) => container?.siblings ?? []) ?? [];
       const dots = shown.map(({ dot }) => dot);
       const clock = addDots(from.clock, dots);
+      const next = partition === end?.partition ? end.boundary : undefined;
       if (unfinished === undefined) events.push({ kind: 'reset', partition });
       events.push(...(changesOf.get(partition) ?? []));
       if (next === undefined) events.push({ kind: 'complete', partition });
@@ -353,11 +342,7 @@ export class ChangeFeeds {
         next === undefined ? { kind: 'at', clock } : { kind: 'snapshot', from: { ...from, clock, next } },
       );
     }
-    return {
-      events,
-      positions,
-      sizes: afterPage(sizes, entries, scope.listed, next === undefined ? snapshots.length : 0),
-    };
+    return { events, positions };
   }
 
   /** Undefined if the owners of a linearizable bucket cannot agree at present. */
@@ -394,6 +379,8 @@ export class ChangeFeeds {
   }
 }
 
+const isUnfinished = ({ from }: DueSnapshot): boolean => from?.next !== undefined;
+
 const isSamePosition = (one: FeedPosition, other: FeedPosition | undefined): boolean =>
   one === other || (one.kind === 'at' && other?.kind === 'at' && equalDotSets(one.clock, other.clock));
 
@@ -401,10 +388,9 @@ const isSamePosition = (one: FeedPosition, other: FeedPosition | undefined): boo
 interface SentPage {
   readonly events: readonly FeedEvent[];
   readonly positions: ReadonlyMap<Partition, FeedPosition>;
-  readonly sizes: SnapshotSizes;
 }
 
-interface PollResult extends Pick<FeedStep, 'events' | 'positions' | 'sizes'> {
+interface PollResult extends Pick<FeedStep, 'events' | 'positions'> {
   /** More events may be available immediately. */
   readonly hasMore: boolean;
   /** Some partition currently has no owner that can serve the reader. */

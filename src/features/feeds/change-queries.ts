@@ -2,19 +2,24 @@ import { ByteWriter } from '../../core/bytes.ts';
 import { type DotSet, EMPTY_DOTS, union } from '../../core/causality/dot-set.ts';
 import type { NodeId, ObjectKey, Partition } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
-import { ASCENDING } from '../../core/key-order.ts';
-import type { KeyPage } from '../../core/key-page.ts';
 import type { KeyRange } from '../../core/key-range.ts';
 import type { CoordinatorDeps } from '../../replication/coordinator/coordinator-deps.ts';
 import type { OwnerQueries } from '../../replication/coordinator/queries/owner-queries.ts';
 import type { PartitionQuery } from '../../replication/coordinator/queries/query-machine.ts';
 import type { MembershipView } from '../../replication/membership/membership-view.ts';
 import { LIST_CHANGES, type PartitionChanges, type PartitionPosition } from '../listings/changed-keys.ts';
-import { partitionsOf } from '../listings/key-search.ts';
-import type { Listed, ListedKey, ListRequest } from '../listings/list-request.ts';
+import {
+  endOfPage,
+  FIRST_WITH_PARTITION_ORDER,
+  inPartitionOrder,
+  type Listed,
+  type ListedKey,
+  type PositionInPartition,
+} from '../listings/list-request.ts';
 import { fetchPage } from '../listings/owned-keys.ts';
+import { partitionsOf } from '../listings/partition-groups.ts';
+import { WINDOW_MAX } from '../listings/traversal/partition-window.ts';
 import { WATCH_CHANGES, WATCH_MS } from './change-signal.ts';
-import { PAGE_KEYS } from './snapshot-sizes.ts';
 
 /** An owner that has everything that the reader has seen, and its clock. */
 export interface UpToDateOwner {
@@ -69,8 +74,11 @@ interface SourcedSnapshot extends DueSnapshot {
 }
 
 /** One owner's keys for these snapshots. */
-export interface SnapshotPage extends KeyPage<ListedKey> {
+export interface SnapshotPage {
   readonly snapshots: readonly SourcedSnapshot[];
+  readonly entries: readonly ListedKey[];
+  /** A snapshot of this partition is unfinished. All others are complete. */
+  readonly end: PositionInPartition | undefined;
 }
 
 /** The keys that a reader follows, and what it needs of them. */
@@ -87,6 +95,7 @@ export interface FeedScope {
 /** Owners reply within a second, even under load. */
 const CHANGES_MS = 3000;
 const PAGE_MS = 5000;
+const PAGE_KEYS = 500;
 
 interface ChangeQuery extends PartitionQuery {
   readonly position: PartitionPosition;
@@ -158,16 +167,15 @@ export class ChangeQueries {
     return queries.every(({ missing }) => missing <= 0) ? clocks : undefined;
   }
 
-  /** The snapshots that the owner of the first one would send. None while one is unfinished. */
+  /** The snapshots that the owner of the first one would send. */
   ofFirstOwner(view: MembershipView, due: readonly DueSnapshot[]): readonly DueSnapshot[] {
-    if (due.some(({ from }) => from?.next !== undefined)) return [];
     const owners = due.map(({ partition, from }) => from?.owner ?? this.reachableOwners(view, partition)[0]);
-    return due.filter((_, at) => owners[at] === owners[0]);
+    return due.filter((_, at) => owners[at] === owners[0]).slice(0, WINDOW_MAX);
   }
 
   /**
-   * Fetches the next keys of one snapshot, or the first keys of several, from one owner. If that fails or is late, any
-   * other one that has all writes of their clocks continues. Undefined if none can at present.
+   * Fetches the next keys of one snapshot, or as many new ones as fill a page, from one owner. If that fails or is late,
+   * any other one that has all writes of their clocks continues. Undefined if none can at present.
    */
   async snapshotPage(
     scope: FeedScope,
@@ -205,18 +213,23 @@ export class ChangeQueries {
     waits: 'until late' | 'until timeout',
   ): Promise<SnapshotPage | undefined> {
     invariant(sourced[0] !== undefined, 'a page is of some snapshot');
-    const { owner, next = range.from } = sourced[0].from;
-    const request: ListRequest = {
-      epoch: view.epoch,
-      partitions: sourced.filter(({ from }) => from.owner === owner).map(({ partition }) => partition),
-      limit: PAGE_KEYS,
-      order: ASCENDING,
-      listed,
-      range: { from: next, to: range.to },
-    };
-    const page = await fetchPage(this.ownerQueries, owner, request, PAGE_MS, waits);
-    const served = new Set(page?.partitions);
-    return page && { ...page, snapshots: sourced.filter(({ partition }) => served.has(partition)) };
+    const { self, hasFormat } = this.deps;
+    const { partition: first, from } = sourced[0];
+    const { owner, next: boundary = range.from } = from;
+    const isShared = owner === self || hasFormat(FIRST_WITH_PARTITION_ORDER);
+    const asked = isShared
+      ? sourced.filter((one) => one.from.owner === owner).map(({ partition }) => partition)
+      : [first];
+    const scope = inPartitionOrder(asked, range, { partition: first, boundary }, PAGE_KEYS);
+    const page = await fetchPage(this.ownerQueries, owner, { ...scope, epoch: view.epoch, listed }, PAGE_MS, waits);
+    if (page === undefined) return undefined;
+    const end = endOfPage(page);
+    const begun = new Set(page.partitions.filter((partition) => end === undefined || partition <= end.partition));
+    // A page that ends before the first key of a later snapshot does not begin that one.
+    const isEndListed = page.entries.slice(-1).some(({ key }) => this.deps.partitionOf(key) === end?.partition);
+    if (end !== undefined && begun.size > 1 && !isEndListed) begun.delete(end.partition);
+    const snapshots = sourced.filter(({ partition }) => begun.has(partition));
+    return snapshots.length === 0 ? undefined : { snapshots, entries: page.entries, end };
   }
 
   private queryOf(view: MembershipView, position: QueriedPosition): ChangeQuery {

@@ -5,9 +5,10 @@
  */
 
 import { TOKEN_MAC_BYTES, type TokenMac } from '../../core/contexts/context-token.ts';
-import { decodedObjectKey, type ObjectKey, objectKey } from '../../core/ids.ts';
-import type { KeyOrder } from '../../core/key-order.ts';
+import { decodedObjectKey, objectKey, partition as partitionAt } from '../../core/ids.ts';
 import { StoreError } from '../../platform/contracts/errors.ts';
+import type { ListKeysRequest } from '../../replication/coordinator/api.ts';
+import type { Position } from './list-request.ts';
 
 /** `body` starts with the kind. */
 export function seal(bucket: string, body: Uint8Array, macOf: TokenMac): string {
@@ -25,22 +26,39 @@ export function unseal(bucket: string, cursor: string, kind: number, macOf: Toke
 const macFor = (bucket: string, body: Uint8Array, macOf: TokenMac): Buffer =>
   Buffer.from(macOf(objectKey(bucket, ''), body), 'latin1');
 
-/** The kinds of listing cursors, which hold the boundary before the next page. Context tokens have other kinds. */
-const LISTING = 0x43;
-const REVERSE_LISTING = 0x52;
+/**
+ * The kinds of listing cursors, which hold the boundary before the next page. In the order of partitions, two bytes with
+ * the partition come first. Context tokens have other kinds.
+ */
+const LISTINGS = {
+  ascending: { kind: 0x43, parameters: 'reverse=false and order=key' },
+  descending: { kind: 0x52, parameters: 'reverse=true and order=key' },
+  byPartition: { kind: 0x50, parameters: 'order=partition' },
+} as const;
 
-const listingKind = ({ isReverse }: KeyOrder): number => (isReverse ? REVERSE_LISTING : LISTING);
+type Listing = Pick<ListKeysRequest, 'bucket' | 'order' | 'reverse'>;
 
-export const sealListCursor = (bucket: string, next: ObjectKey, order: KeyOrder, macOf: TokenMac): string =>
-  seal(bucket, Buffer.concat([Buffer.of(listingKind(order)), Buffer.from(next)]), macOf);
+function kindOf({ order, reverse }: Listing): number {
+  if (order === 'partition') return LISTINGS.byPartition.kind;
+  return reverse ? LISTINGS.descending.kind : LISTINGS.ascending.kind;
+}
+
+export function sealListCursor(listing: Listing, { partition, boundary }: Position, macOf: TokenMac): string {
+  const head = Buffer.of(kindOf(listing), ...(partition === undefined ? [] : [partition >> 8, partition & 0xff]));
+  return seal(listing.bucket, Buffer.concat([head, Buffer.from(boundary)]), macOf);
+}
 
 /** Errors: bad-parameter. */
-export function openListCursor(bucket: string, cursor: string, order: KeyOrder, macOf: TokenMac): ObjectKey {
-  const body = unseal(bucket, cursor, listingKind(order), macOf);
-  if (body !== undefined) return decodedObjectKey(body.toString('utf8', 1));
-  const isOfOtherOrder = unseal(bucket, cursor, order.isReverse ? LISTING : REVERSE_LISTING, macOf) !== undefined;
-  const detail = isOfOtherOrder
-    ? `the cursor continues a listing with reverse=${!order.isReverse}: expected the same direction on every page`
+export function openListCursor(listing: Listing, cursor: string, macOf: TokenMac): Position {
+  const { bucket } = listing;
+  const body = unseal(bucket, cursor, kindOf(listing), macOf);
+  if (body !== undefined) {
+    const partition = listing.order === 'partition' ? partitionAt(body.readUInt16BE(1)) : undefined;
+    return { partition, boundary: decodedObjectKey(body.toString('utf8', partition === undefined ? 1 : 3)) };
+  }
+  const other = Object.values(LISTINGS).find(({ kind }) => unseal(bucket, cursor, kind, macOf) !== undefined);
+  const detail = other
+    ? `the cursor continues a listing with ${other.parameters}: expected the same order on every page`
     : 'the cursor is not from this bucket';
   throw new StoreError('bad-parameter', detail, { field: 'cursor' });
 }

@@ -1,8 +1,5 @@
 import { consistencyOf, isSloppyBucket } from '../../core/cluster/bucket-properties.ts';
-import { type NodeId, type ObjectKey, type Partition, partition } from '../../core/ids.ts';
-import { type KeyOrder, keyOrder } from '../../core/key-order.ts';
-import { type KeyPage, mergePages } from '../../core/key-page.ts';
-import type { KeyRange } from '../../core/key-range.ts';
+import type { NodeId, ObjectKey, Partition } from '../../core/ids.ts';
 import { isWithin, type QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { StoreError } from '../../platform/contracts/errors.ts';
 import { endsWithin } from '../../platform/contracts/ports.ts';
@@ -15,11 +12,12 @@ import type { MembershipView } from '../../replication/membership/membership-vie
 import { ClockExchange, type LocalPartitions, type ReportedPage } from './clock-exchange.ts';
 import { compareCopies } from './divergent-keys.ts';
 import type { KeyIndexes } from './index/key-indexes.ts';
-import { isSmallPage, type Listed, type ListedKey, type ListRequest, type OwnedPage } from './list-request.ts';
+import { isSmallPage, type Listed, type ListRequest, type OwnedPage, type Position } from './list-request.ts';
 import { GroupTally, type ListingQuorum } from './listing-quorum.ts';
 import { chooseWay, type ListingWay } from './listing-way.ts';
 import { fetchPage, type ListMethod, scanOwned, whenDurable } from './owned-keys.ts';
-import { byService, firstOf, type Group, groupedByOwners, groupsOf, partitionsIn } from './partition-groups.ts';
+import { byService, firstOf, type Group, groupsOf, partitionsIn } from './partition-groups.ts';
+import type { MergedPage, Round, Traversal } from './traversal/traversal.ts';
 import { FIRST_WITH_WITNESSES } from './witness.ts';
 
 export interface ListingDeps extends CoordinatorDeps {
@@ -35,7 +33,7 @@ const LIVENESS_POLL_MS = 50;
 /** In this last part of its time, a listing does without optional owners, so that it can still read divergent keys. */
 const RESERVED_SHARE = 0.1;
 
-export interface Found extends KeyPage<ListedKey> {
+export interface Found extends MergedPage {
   /** False if too few owners of some partitions responded: their keys may be missing. */
   readonly isComplete: boolean;
   /** Whether some partition had fewer owners than a preferred quorum asks for. */
@@ -44,7 +42,8 @@ export interface Found extends KeyPage<ListedKey> {
   readonly divergent: ReadonlyMap<ObjectKey, QuorumLevel>;
 }
 
-interface WantedPage extends Pick<ListRequest, 'epoch' | 'range' | 'limit'> {
+interface WantedPage extends Pick<ListRequest, 'epoch'> {
+  readonly round: Round;
   readonly isSmall: boolean;
 }
 
@@ -57,11 +56,7 @@ interface WantedPage extends Pick<ListRequest, 'epoch' | 'range' | 'limit'> {
 export class KeySearch {
   readonly quorum: ListingQuorum;
   readonly isEventual: boolean;
-  /** Set if the listing has only these partitions. */
-  private readonly only: Group | undefined;
-  private readonly partitionCount: number;
   private readonly responded = new Set<NodeId>();
-  readonly order: KeyOrder;
   private readonly startMs: number;
   private readonly clocks: ClockExchange;
   /** The partitions whose owners differed in the last round. */
@@ -73,69 +68,65 @@ export class KeySearch {
     private readonly deps: ListingDeps,
     view: MembershipView,
     private readonly request: ListKeysRequest,
+    readonly traversal: Traversal,
     /** Set if all keys that can be found have it. */
     private readonly partitionKey: ObjectKey | undefined,
   ) {
     this.isEventual = consistencyOf(view.state, request.bucket) === 'eventual';
     this.quorum = quorumOf(view, request);
-    const only = request.partition ?? (partitionKey && deps.partitionOf(partitionKey));
-    this.only = only === undefined ? undefined : partitionsOf(view, only, request.partitionCount);
-    this.partitionCount = (this.only ?? view.state.ownership).length;
     this.clocks = new ClockExchange(deps);
     this.mayAskWitnesses = request.values !== false && deps.hasFormat(FIRST_WITH_WITNESSES);
-    this.order = keyOrder(request.reverse);
     this.startMs = deps.clock.monotonicMs();
   }
 
   /** Errors: quorum-impossible or deadline-exceeded if no owner of any partition replies. */
-  async firstPage(range: KeyRange, limit: number): Promise<Found> {
-    const found = await this.findPage(range, limit);
+  async firstPage(start: Position, limit: number): Promise<Found> {
+    const found = await this.findPage(start, limit);
     if (found !== undefined) return found;
     // A client that lists the partitions one by one would stop at an error, and miss the keys of all the others.
-    const isPartOfScan = this.request.partition !== undefined || (this.partitionCount === 1 && !this.partitionKey);
-    if (!isPartOfScan) throw this.noReplyError();
-    return {
-      entries: [],
-      next: undefined,
-      isComplete: false,
-      isDegraded: false,
-      divergent: new Map(),
-    };
+    const { partition, order } = this.request;
+    const isInTurn = order === 'partition' || this.traversal.partitionCount === 1;
+    if (partition === undefined && (!isInTurn || this.partitionKey !== undefined)) throw this.noReplyError();
+    const skipped = this.traversal.roundFrom(start, limit).merge([]);
+    return { ...skipped, isComplete: false, isDegraded: false, divergent: new Map() };
   }
 
   /** Undefined if no owner responds. */
-  async findPage(range: KeyRange, limit: number): Promise<Found | undefined> {
+  async findPage(start: Position, limit: number): Promise<Found | undefined> {
     if (this.isEventual && this.differing.size > 0) {
       this.hasDiffered = true;
       await this.clocks.fetch(this.differing, this.clocksMs);
     }
     this.differing.clear();
-    const way = this.wayFor(limit);
-    const found = await this.askOwners(range, limit, way);
+    const round = this.traversal.roundFrom(start, limit);
+    const way = this.wayFor(round, limit);
+    const found = await this.askOwners(round, limit, way);
     if (found === undefined || this.isLate) return found;
     if (!found.isComplete && found.entries.some(({ dot }) => dot !== undefined)) {
       // Only a witness is left of some partition, so a read of its keys would miss the quorum too.
       this.mayAskWitnesses = false;
-      return (await this.findPage(range, limit)) ?? found;
+      return (await this.findPage(start, limit)) ?? found;
     }
     if (found.divergent.size <= way.divergentMax) return found;
-    const second = await this.findPage(range, limit);
+    const second = await this.findPage(start, limit);
     return second?.isComplete === true && !second.isDegraded ? second : found;
   }
 
-  private wayFor(limit: number): ListingWay {
-    const { isEventual, partitionCount, hasDiffered, request } = this;
+  private wayFor({ partitions }: Round, limit: number): ListingWay {
+    const { isEventual, hasDiffered, request } = this;
+    const partitionCount = partitions?.length ?? this.traversal.partitionCount;
     const index = this.deps.indexes.ifReady(request.bucket);
     return chooseWay({ isEventual, partitionCount, listed: listedFor(request.values), limit, index, hasDiffered });
   }
 
-  private async askOwners(range: KeyRange, limit: number, way: ListingWay): Promise<Found | undefined> {
-    const { only, deps } = this;
+  private async askOwners(round: Round, limit: number, way: ListingWay): Promise<Found | undefined> {
+    const { deps } = this;
+    const only = round.partitions;
     const view = requireView(deps);
     const zone = localZone(deps, view);
     const isSmall = only !== undefined && isSmallPage({ partitions: only, limit });
-    const wanted = { epoch: view.epoch, range, limit, isSmall };
-    const all = (only === undefined ? groupsOf(view) : groupedByOwners(view, only)).map(
+    const wanted = { epoch: view.epoch, round, isSmall };
+    const all = groupsOf(view, only).map(
       (group) => new GroupTally(group, this.quorum, deps.plans.plan(view, firstOf(group), false), zone),
     );
     const comparesClocks = way.isClocksFirst && all.some(({ missing }) => missing > 1);
@@ -154,7 +145,7 @@ export class KeySearch {
     const [reported, tallies] = [queried.flat(), [...shared, ...local.tallies]];
     const pages = [...this.clocks.withoutOutdated(reported, shared), ...(own === undefined ? [] : [own])];
     if (pages.length === 0) return undefined;
-    const page = mergePages(pages, { limit, order: this.order });
+    const page = round.merge(pages);
     const compared = compareCopies(page.entries, { tallies, reported, clocks: local.clocks }, deps.partitionOf);
     for (const { partition, tally } of compared.divergent) this.differing.set(partition, tally);
     const divergent = new Map(compared.divergent.map(({ key, tally }) => [key, tally.readLevel]));
@@ -244,27 +235,14 @@ export class KeySearch {
     return partitionsIn(seconding.filter(({ allowsWitnesses }) => allowsWitnesses));
   }
 
-  private requestFor(
-    pending: readonly GroupTally[],
-    { epoch, range, limit }: WantedPage,
-    witnessed: Group = [],
-  ): ListRequest {
-    const partitions = partitionsIn(pending);
-    const share = shareOf(limit, partitions.length / this.partitionCount);
-    return {
-      epoch,
-      partitions,
-      range,
-      limit: share,
-      order: this.order,
-      listed: listedFor(this.request.values),
-      witnessed,
-    };
+  private requestFor(pending: readonly GroupTally[], { epoch, round }: WantedPage, witnessed: Group = []): ListRequest {
+    const { partitions, range, limit, order, start } = round.scopeOf(partitionsIn(pending));
+    return { epoch, partitions, range, limit, order, listed: listedFor(this.request.values), start, witnessed };
   }
 
   explain({ epoch }: MembershipView): ListExplanation {
     const responded = [...this.responded].sort();
-    return { kind: 'list', coordinator: this.deps.self, epoch, partitions: this.partitionCount, responded };
+    return { kind: 'list', coordinator: this.deps.self, epoch, partitions: this.traversal.partitionCount, responded };
   }
 
   get leftMs(): number {
@@ -290,16 +268,6 @@ export class KeySearch {
 const CLOCKS_TIME_DIVISOR = 4;
 const CLOCKS_MS_MAX = 1000;
 
-const DEVIATIONS = 4;
-
-/**
- * A likely upper bound for how many of the first `limit` keys are in this fraction of the partitions: the binomial mean
- * plus some standard deviations. If there are more after all, another round finds them.
- */
-function shareOf(limit: number, fraction: number): number {
-  return Math.min(limit, Math.ceil(limit * fraction + DEVIATIONS * Math.sqrt(limit * fraction * (1 - fraction))));
-}
-
 /** The request's `r`, or else the bucket's, which a sloppy bucket only prefers (rule strict-buckets). Errors: bad-parameter. */
 function quorumOf(view: MembershipView, { bucket, r }: ListKeysRequest): ListingQuorum {
   const { state } = view;
@@ -315,15 +283,4 @@ function quorumOf(view: MembershipView, { bucket, r }: ListKeysRequest): Listing
 function listedFor(values: ListKeysRequest['values']): Listed {
   if (values === 'heads') return 'heads';
   return values ? 'values' : 'keys';
-}
-
-/** All partitions, or `count` from `first` on. Errors: bad-parameter. */
-export function partitionsOf(
-  { state: { ownership } }: MembershipView,
-  first?: number,
-  count = 1,
-): readonly Partition[] {
-  if (first === undefined) return ownership.map((_, index) => partition(index));
-  if (first + count <= ownership.length) return Array.from({ length: count }, (_, at) => partition(first + at));
-  throw new StoreError('bad-parameter', `partition: expected 0..${ownership.length - 1}`, { field: 'partition' });
 }

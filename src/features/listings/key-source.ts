@@ -17,6 +17,8 @@ import { witnessDot } from './witness.ts';
 export const YIELD_ENTRIES = 500;
 /** The maximum size of one read from the store; one object at least. */
 export const SCAN_BYTES = 64 * 1024;
+/** A partition is scanned for this many times its share of a page, since keys are not spread evenly. */
+export const SPREAD = 1.25;
 /** This many bytes count as one entry. */
 const BYTES_PER_ENTRY = 4096;
 /** Larger objects are read again for the page, since not all scanned keys will be listed. */

@@ -11,7 +11,7 @@ import {
   type Partition,
   partition as partitionOf,
 } from '../../core/ids.ts';
-import { keyOrder } from '../../core/key-order.ts';
+import { ASCENDING, keyOrder } from '../../core/key-order.ts';
 import type { KeyPage, PageShape } from '../../core/key-page.ts';
 import type { KeyRange } from '../../core/key-range.ts';
 
@@ -25,11 +25,24 @@ const LISTED = ['keys', 'values', 'buckets', 'heads'] as const;
 
 export const hasContainers = (listed: Listed): boolean => listed === 'values' || listed === 'heads';
 
+/** Where a listing continues. */
+export interface Position {
+  /** Set if it lists one partition after another. The boundary is then within this one. */
+  readonly partition?: Partition | undefined;
+  readonly boundary: ObjectKey;
+}
+
+export interface PositionInPartition extends Position {
+  readonly partition: Partition;
+}
+
 export interface ListRequest extends PageShape {
   readonly epoch: Epoch;
   readonly partitions: readonly Partition[];
   readonly range: KeyRange;
   readonly listed: Listed;
+  /** Set if the owner lists its partitions one after another, from here on, until the page is full. */
+  readonly start?: PositionInPartition | undefined;
   /** Those of the partitions whose values another owner sends (`witness.ts`). */
   readonly witnessed?: readonly Partition[] | undefined;
 }
@@ -44,8 +57,42 @@ export interface ListedKey {
 
 /** The keys of one owner in a range. The page ends where a limit is reached, or after half of the time. */
 export interface OwnedPage extends KeyPage<ListedKey> {
-  /** The requested partitions that this node can currently read. */
+  /** The requested partitions, except those that this node has found unreadable. */
   readonly partitions: readonly Partition[];
+  /** The partition of `next`, if the request has a `start`. */
+  readonly nextPartition?: Partition | undefined;
+}
+
+/** The keys that an owner is asked for. */
+export type PageScope = Pick<ListRequest, 'partitions' | 'range' | 'limit' | 'order' | 'start'>;
+
+/** The first folder format whose nodes list several partitions one after another. */
+export const FIRST_WITH_PARTITION_ORDER = 10;
+
+/** Asks for partitions one after another. A single one has only one order, so the previous release can list it too. */
+export function inPartitionOrder(
+  partitions: readonly Partition[],
+  range: KeyRange,
+  start: PositionInPartition,
+  limit: number,
+): PageScope {
+  const [first, second] = partitions;
+  if (first !== undefined && second === undefined)
+    return { partitions, range: rangeIn(first, range, start), limit, order: ASCENDING };
+  return { partitions: partitions.toSorted((a, b) => a - b), range, start, limit, order: ASCENDING };
+}
+
+/** What is left of the range in this partition. */
+export const rangeIn = (partition: Partition, range: KeyRange, start: Position): KeyRange =>
+  partition === start.partition ? ASCENDING.rest(range, start.boundary) : range;
+
+/** Where the reply to {@link inPartitionOrder} ends. Undefined if it has all keys. */
+export function endOfPage({
+  next,
+  partitions,
+  nextPartition = partitions[0],
+}: OwnedPage): PositionInPartition | undefined {
+  return next === undefined || nextPartition === undefined ? undefined : { partition: nextPartition, boundary: next };
 }
 
 /** A page of 100 keys, and the key that shows whether another page follows. */
@@ -65,18 +112,20 @@ export function witnessedIn({ partitions, witnessed = [] }: ListRequest): (parti
 /** Flags beside the kind of listing. */
 const REVERSE = 0x80;
 const HAS_WITNESSED = 0x40;
-const FLAGS = REVERSE | HAS_WITNESSED;
+const HAS_START = 0x20;
+const FLAGS = REVERSE | HAS_WITNESSED | HAS_START;
 
 /** What follows the key of an entry. */
 const FORM = { key: 0, container: 1, dot: 2 } as const;
 
 export function writeRequest(out: ByteWriter, request: ListRequest): void {
-  const { epoch, partitions, range, limit, order, listed, witnessed = [] } = request;
-  const flags = (order.isReverse ? REVERSE : 0) | (witnessed.length > 0 ? HAS_WITNESSED : 0);
+  const { epoch, partitions, range, limit, order, listed, start, witnessed = [] } = request;
+  const flags = (order.isReverse ? REVERSE : 0) | (start ? HAS_START : 0) | (witnessed.length > 0 ? HAS_WITNESSED : 0);
   out.varint(epoch).u8(LISTED.indexOf(listed) | flags);
   out.varint(limit).string(range.from).string(range.to);
   writePartitions(out, partitions);
   if (witnessed.length > 0) writePartitions(out, witnessed);
+  if (start !== undefined) out.varint(start.partition).string(start.boundary);
 }
 
 export function readRequest(source: ByteReader): ListRequest {
@@ -88,10 +137,11 @@ export function readRequest(source: ByteReader): ListRequest {
   const range = { from: readKey(source), to: readKey(source) };
   const partitions = readPartitions(source);
   const witnessed = code & HAS_WITNESSED ? readPartitions(source) : undefined;
-  return { epoch: sent, partitions, range, limit, order: keyOrder(code >= REVERSE), listed, witnessed };
+  const start = code & HAS_START ? { partition: partitionOf(source.varint()), boundary: readKey(source) } : undefined;
+  return { epoch: sent, partitions, range, limit, order: keyOrder(code >= REVERSE), listed, start, witnessed };
 }
 
-export function writeReply(out: ByteWriter, { partitions, entries, next }: OwnedPage): void {
+export function writeReply(out: ByteWriter, { partitions, entries, next, nextPartition }: OwnedPage): void {
   writePartitions(out, partitions);
   writeList(out, next === undefined ? [] : [next], (key) => out.string(key));
   writeList(out, entries, ({ key, container, dot }) => {
@@ -100,6 +150,7 @@ export function writeReply(out: ByteWriter, { partitions, entries, next }: Owned
     else if (dot !== undefined) writeDot(out.u8(FORM.dot), dot);
     else out.u8(FORM.key);
   });
+  if (nextPartition !== undefined) out.varint(nextPartition);
 }
 
 export function readReply(source: ByteReader): OwnedPage {
@@ -112,7 +163,7 @@ export function readReply(source: ByteReader): OwnedPage {
     const container = form === FORM.container ? readContainer(source) : undefined;
     return { key, container, dot: form === FORM.dot ? readDot(source) : undefined };
   });
-  return { partitions, entries, next };
+  return { partitions, entries, next, nextPartition: source.remaining > 0 ? partitionOf(source.varint()) : undefined };
 }
 
 function writePartitions(out: ByteWriter, partitions: readonly Partition[]): void {

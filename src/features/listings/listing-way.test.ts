@@ -6,15 +6,16 @@ const SMALL_INDEXED_PAGE: ListingFacts = {
   partitionCount: 256,
   listed: 'keys',
   limit: 64,
-  index: { listedBytes: 4096 },
+  index: { size: 1000, listedBytes: 4096 },
   hasDiffered: false,
 };
-const LARGER = { index: { listedBytes: 4097 } };
+const LARGER = { index: { size: 1000, listedBytes: 4097 } };
 
 it.each<[string, Partial<ListingFacts>, ListingWay]>([
   ['101 indexed keys', { limit: 101 }, PAGES_FIRST],
   ['102 indexed keys', { limit: 102 }, CLOCKS_FIRST],
-  ['102 tiny values', { limit: 102, listed: 'values', index: { listedBytes: 1 } }, CLOCKS_FIRST],
+  ['102 tiny values', { limit: 102, listed: 'values', index: { size: 1000, listedBytes: 1 } }, CLOCKS_FIRST],
+  ['all keys of a small bucket', { limit: 1000, index: { size: 101, listedBytes: 1 } }, PAGES_FIRST],
   ['256 KiB of values', { listed: 'values' }, PAGES_FIRST],
   ['more than 256 KiB of values', { ...LARGER, listed: 'values' }, CLOCKS_FIRST],
   ['more than 256 KiB of heads', { ...LARGER, listed: 'heads' }, CLOCKS_FIRST],

@@ -7,8 +7,8 @@ export interface ListingFacts {
   readonly partitionCount: number;
   readonly listed: Listed;
   readonly limit: number;
-  /** This node's index of the bucket, if it is built, with the size of an entry in recent pages. */
-  readonly index: { readonly listedBytes: number } | undefined;
+  /** This node's index of the bucket, if it is built, with its number of keys, and the size of an entry in recent pages. */
+  readonly index: { readonly size: number; readonly listedBytes: number } | undefined;
   /** Whether the owners' pages have differed in an earlier round of the request. */
   readonly hasDiffered: boolean;
 }
@@ -36,6 +36,7 @@ export function chooseWay({ isEventual, partitionCount, listed, limit, index, ha
   if (hasDiffered) return CLOCKS_FIRST;
   // Without an index, a page takes a scan at each owner. A single partition is always scanned.
   if (index === undefined || partitionCount === 1) return CLOCKS_FIRST;
-  const isCheap = limit <= SMALL_PAGE_KEYS && (!hasContainers(listed) || limit * index.listedBytes <= CHEAP_PAGE_BYTES);
+  const keys = Math.min(limit, index.size);
+  const isCheap = keys <= SMALL_PAGE_KEYS && (!hasContainers(listed) || keys * index.listedBytes <= CHEAP_PAGE_BYTES);
   return isCheap ? PAGES_FIRST : CLOCKS_FIRST;
 }

@@ -1,6 +1,5 @@
 import { bucketOf, keyOf, type ObjectKey, objectKey } from '../../core/ids.ts';
-import { keyOrder } from '../../core/key-order.ts';
-import { type KeyRange, keyRange } from '../../core/key-range.ts';
+import { keyRange } from '../../core/key-range.ts';
 import { sum } from '../../core/lists.ts';
 import type { QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { sharedPartitionKey } from '../../core/ring/partition-key.ts';
@@ -15,8 +14,9 @@ import { checkNotDeleting } from '../../replication/replica/deleted-buckets.ts';
 import { withoutHeads } from '../collections/pages/whole-value.ts';
 import { openListCursor, sealListCursor } from './cursors.ts';
 import { type Found, KeySearch, type ListingDeps } from './key-search.ts';
-import type { ListedKey } from './list-request.ts';
+import type { ListedKey, Position } from './list-request.ts';
 import { listedBytes, PAGE_BYTES } from './page-values.ts';
+import { chooseTraversal } from './traversal/choose-traversal.ts';
 
 /** Maximum number of concurrent reads of keys on which owners differ: their values may be large. */
 const READS_MAX = 16;
@@ -25,9 +25,9 @@ const GROWTH = 4;
 const SPARE_KEYS_MAX = 1000;
 
 /**
- * Lists keys in byte order or its reverse, merged from `r` live owners of each partition. Keys on which they differ get
- * a quorum read: one owner may have missed the write, or the other the delete. So does a paged value that is to be
- * shown: the pages of one owner's version may be gone.
+ * Lists keys in byte order, its reverse, or partition by partition, merged from `r` live owners of each partition. Keys
+ * on which they differ get a quorum read: one owner may have missed the write, or the other the delete. So does a paged
+ * value that is to be shown: the pages of one owner's version may be gone.
  */
 export async function listKeys(
   deps: ListingDeps,
@@ -37,20 +37,21 @@ export async function listKeys(
   const { bucket, cursor, limit } = request;
   const view = requireClientView(deps);
   const macOf = deps.tokenMac(view);
-  const order = keyOrder(request.reverse);
-  const whole = keyRange(bucket, request);
-  const range = cursor === undefined ? whole : order.rest(whole, openListCursor(bucket, cursor, order, macOf));
+  const range = keyRange(bucket, request);
+  const partitionKey = sharedPartitionKey(range);
+  const traversal = chooseTraversal(deps, view, request, range, partitionKey && deps.partitionOf(partitionKey));
+  const start = traversal.startAt(cursor === undefined ? undefined : openListCursor(request, cursor, macOf));
   checkNotDeleting(view.state, bucket);
-  const partitionKey = sharedPartitionKey(whole);
-  const search = new KeySearch(deps, view, request, partitionKey);
+  const search = new KeySearch(deps, view, request, traversal, partitionKey);
   const page = new ListedPage(deps, view, keys, search, request);
   // Within one partition key, it costs little to find out whether another key follows.
-  await page.fill(range, partitionKey === undefined ? limit : limit + 1);
+  if (start !== undefined) await page.fill(start, partitionKey === undefined ? limit : limit + 1);
   const last = page.entries.length > limit ? page.entries[limit - 1] : undefined;
-  const next = last === undefined ? page.next : order.after(objectKey(bucket, last.key));
+  const next = last === undefined ? page.next : traversal.after(objectKey(bucket, last.key));
   return {
     entries: page.entries.slice(0, limit),
-    cursor: next && sealListCursor(bucket, next, order, macOf),
+    cursor: next && sealListCursor(request, next, macOf),
+    ...(next?.partition !== undefined && { nextPartition: next.partition }),
     isComplete: page.isComplete,
     ...(page.isDegraded && { isDegraded: true }),
     ...(request.explain === true && { explanation: search.explain(view) }),
@@ -60,7 +61,7 @@ export async function listKeys(
 /** Collects the entries of one response, in rounds: each finds some keys, and reads those on which owners differ. */
 class ListedPage {
   readonly entries: ListedEntry[] = [];
-  next: ObjectKey | undefined;
+  next: Position | undefined;
   isComplete = true;
   isDegraded = false;
   private bytes = 0;
@@ -75,16 +76,16 @@ class ListedPage {
   ) {}
 
   /** Continues until there are `count` entries, the range has ended, or the time or bytes are used up. */
-  async fill(range: KeyRange, count: number): Promise<void> {
+  async fill(start: Position, count: number): Promise<void> {
     const { search, entries } = this;
-    await this.take(await search.firstPage(range, count), count);
+    await this.take(await search.firstPage(start, count), count);
     let spare = 0;
     // Owners stop short of the limit of bytes, and another round may bring as many again.
     while (this.next !== undefined && entries.length < count && this.bytes < PAGE_BYTES / 2 && !search.isLate) {
       if (this.isFull && this.hasUnread) return;
       const limit = count - entries.length + spare;
       spare = Math.min(GROWTH * limit, SPARE_KEYS_MAX);
-      const found = await search.findPage(search.order.rest(range, this.next), limit);
+      const found = await search.findPage(this.next, limit);
       if (found === undefined) return;
       const hasFewerOwners = (this.isComplete && !found.isComplete) || (found.isDegraded && !this.isDegraded);
       // These owners have had less time. The next request gives them all of it.
@@ -107,32 +108,41 @@ class ListedPage {
     const mayRead = found.isComplete || !isRequired;
     const toRead = found.entries.filter((one) => this.mustRead(one) || (mayRead && found.divergent.has(one.key)));
     let reads: Reads = new Map();
+    let taken: ListedKey | undefined;
     for (const entry of found.entries) {
-      if (this.entries.length === count) return;
+      if (this.entries.length === count) return this.endAfter(taken);
       if (tickBudget.isSpentAfter(this.entries.length)) await tickBudget.nextStep();
       if (entry === toRead[0]) reads = await this.readAll(toRead.splice(0, READS_MAX), found);
       const read = reads.get(entry.key);
       if (read === undefined && reads.has(entry.key)) {
         // Keys that there was no time to read are left to the next page, unless this one would then make no progress.
-        if (search.isLate && !this.hasUnread && this.next !== undefined) return;
+        if (search.isLate && !this.hasUnread && (taken ?? this.next) !== undefined) return this.endAfter(taken);
         this.hasUnread = true;
-        if (this.isFull) return;
+        if (this.isFull) return this.endAfter(taken);
         if (isRequired) this.isComplete = false;
         else this.isDegraded = true;
       }
       this.add(entry, read);
-      this.next = search.order.after(entry.key);
+      taken = entry;
     }
     this.next = found.next;
   }
 
+  /** Without an entry, the page ends where the last round has. */
+  private endAfter(entry: ListedKey | undefined): void {
+    if (entry !== undefined) this.next = this.search.traversal.after(entry.key);
+  }
+
   private add(entry: ListedKey, found: ListedEntry['found']): void {
-    const { values } = this.request;
+    const { values, order } = this.request;
     if (found === undefined ? this.mustRead(entry) : found.siblings.length === 0) return;
     if (entry.container !== undefined) this.bytes += listedBytes(entry.container, values === true);
     else if (values) this.bytes += sum(found?.siblings.map(({ value }) => value.length) ?? []);
-    if (found === undefined) this.entries.push(listedEntry(this.deps, this.view, entry));
-    else this.entries.push({ key: keyOf(entry.key), ...(values ? { found } : {}) });
+    const listed =
+      found === undefined
+        ? listedEntry(this.deps, this.view, entry)
+        : { key: keyOf(entry.key), ...(values && { found }) };
+    this.entries.push(order === 'partition' ? { ...listed, partition: this.deps.partitionOf(entry.key) } : listed);
   }
 
   /** Reads nothing after the deadline, or after a failure unless the quorum is required. */

@@ -4,13 +4,13 @@ import type { NodeId, Partition } from '../../core/ids.ts';
 import { cutPage, inKeyOrder, laggingSources } from '../../core/key-page.ts';
 import { bucketOfRange } from '../../core/key-range.ts';
 import { sum } from '../../core/lists.ts';
-import { StoreError } from '../../platform/contracts/errors.ts';
 import { defineMethod } from '../../platform/rpc/method.ts';
 import type { CoordinatorDeps } from '../../replication/coordinator/coordinator-deps.ts';
 import type { OwnerMethod, OwnerQueries } from '../../replication/coordinator/queries/owner-queries.ts';
+import type { BucketIndex } from './index/bucket-index.ts';
 import { IndexScan } from './index/index-scan.ts';
 import type { KeyIndexes } from './index/key-indexes.ts';
-import { type KeySource, SCAN_BYTES, type ScannedKey, YIELD_ENTRIES } from './key-source.ts';
+import { type KeySource, SCAN_BYTES, type ScannedKey, SPREAD } from './key-source.ts';
 import {
   isSmallPage,
   type ListRequest,
@@ -22,9 +22,11 @@ import {
   writeReply,
   writeRequest,
 } from './list-request.ts';
+import { PagePace } from './page-pace.ts';
 import { PageValues } from './page-values.ts';
 import { partitionsIn } from './partition-groups.ts';
 import { PartitionScan } from './partition-scan.ts';
+import { PartitionWalk } from './partition-walk.ts';
 
 export type ListMethod = OwnerMethod<ListRequest, OwnedPage>;
 
@@ -36,8 +38,10 @@ export const listMethod = (indexes?: KeyIndexes): ListMethod => ({
   readRequest,
   writeReply,
   readReply,
-  workOf: ({ listed, partitions, witnessed }) =>
-    `${witnessed?.length === partitions.length ? 'dots' : listed} of ${partitions.length === 1 ? 'one' : 'many'}`,
+  workOf: ({ listed, partitions, witnessed, start }) => {
+    const sent = witnessed?.length === partitions.length ? 'dots' : listed;
+    return `${sent} of ${partitions.length === 1 ? 'one' : 'many'}${start === undefined ? '' : ' in turn'}`;
+  },
 });
 
 /** Asks one owner. Undefined if it can read none of the partitions, or does not reply while the caller `waits`. */
@@ -63,33 +67,62 @@ export async function fetchPage(
   return page;
 }
 
-/** A partition is scanned for this many times its share of a page, since keys are not spread evenly. */
-const SPREAD = 1.25;
 /** After these rounds, each reads twice as much as the last: one partition key may have all keys of the page. */
 const EVEN_ROUNDS = 3;
+/** A short walk of at most so many partitions is not long work. */
+const FEW_PARTITIONS_MAX = 8;
+/** An index only spares a walk its empty partitions. So a walk counts towards one if its page has passed more than these. */
+const DENSE_PARTITIONS_MAX = 32;
 
-/**
- * Lists this node's keys in some of its partitions. Errors: conflict (as `Ownership.check`), storage-failed,
- * overloaded.
- *
- * A k-way merge of sources whose keys are in order: the bucket's index, and a scan of each partition that this lacks.
- * From each source it reads as many keys as it will probably need, and more where these were too few: 1.3 are read for
- * each listed key, as long as the page has several keys of each source.
- */
+/** Lists this node's keys in some of its partitions. Errors: conflict (as `Ownership.check`), storage-failed, overloaded. */
 export async function scanOwned(
   deps: CoordinatorDeps,
   request: ListRequest,
   withinMs: number,
   indexes: KeyIndexes | undefined,
 ): Promise<OwnedPage> {
-  const { clock, tickBudget } = deps;
+  const deadlineMs = deps.clock.monotonicMs() + withinMs;
+  const isLong = !isShortPage(request, indexes);
+  if (isLong) await deps.tickBudget.firstStep();
+  const pace = new PagePace(deps, isLong, deadlineMs);
+  const { partitions, start } = request;
+  if (start === undefined) return mergeSources(deps, request, pace, indexes);
+  const bucket = indexedBucketOf(request);
+  const index = bucket === undefined ? undefined : indexes?.of(bucket);
+  const empty = index && indexScanOf(deps, index, request, indexes).emptyPartitions();
+  const page = await new PartitionWalk(deps, request, pace).pageFrom(start, empty ?? new Set());
+  const passed = page.nextPartition === undefined ? partitions.length : partitions.indexOf(page.nextPartition);
+  if (bucket !== undefined && passed > DENSE_PARTITIONS_MAX) indexes?.forListing(bucket);
+  return page;
+}
+
+/** Undefined if no index would help. */
+const indexedBucketOf = ({ partitions, listed, range }: ListRequest): string | undefined =>
+  partitions.length > 1 && listed !== 'buckets' ? bucketOfRange(range) : undefined;
+
+/** Whether the page takes only about one read for each of a few keys. */
+function isShortPage(request: ListRequest, indexes: KeyIndexes | undefined): boolean {
+  const { partitions, limit, start } = request;
+  if (limit > SMALL_PAGE_KEYS) return false;
+  if (partitions.length === 1) return true;
+  if (start !== undefined) return partitions.length <= FEW_PARTITIONS_MAX;
+  const bucket = indexedBucketOf(request);
+  const index = bucket === undefined ? undefined : indexes?.ifReady(bucket);
+  return index !== undefined && limit * index.listedBytes <= SCAN_BYTES;
+}
+
+/**
+ * A k-way merge of sources whose keys are in order: the bucket's index, and a scan of each partition that this lacks.
+ * From each source it reads as many keys as it will probably need, and more where these were too few: 1.3 are read for
+ * each listed key, as long as the page has several keys of each source.
+ */
+async function mergeSources(
+  deps: CoordinatorDeps,
+  request: ListRequest,
+  pace: PagePace,
+  indexes: KeyIndexes | undefined,
+): Promise<OwnedPage> {
   const { limit, order, listed } = request;
-  const deadlineMs = clock.monotonicMs() + withinMs;
-  const isLong = !isSmallPage(request) && !isShortIndexedPage(request, indexes);
-  if (isLong) await tickBudget.firstStep();
-  if (isLong && clock.monotonicMs() > deadlineMs)
-    throw new StoreError('overloaded', 'the scan could not begin in time');
-  const endMs = (clock.monotonicMs() + deadlineMs) / 2;
   const { index, all } = sourcesOf(deps, request, indexes);
   let sources = all;
   const sharePerPartition = (SPREAD * limit) / sum(sources.map(({ partitions }) => partitions.length));
@@ -97,26 +130,24 @@ export async function scanOwned(
     sources.map((source) => source.drain()),
     order,
   );
-  let work = 0;
   for (let round = 1; ; round++) {
     const lagging = laggingSources(sources, found, request);
-    if (lagging.length === 0 || (round > 1 && clock.monotonicMs() >= endMs)) break;
+    if (lagging.length === 0 || (round > 1 && pace.isOver)) break;
     for (const source of lagging) {
       const share = Math.ceil(sharePerPartition * source.partitions.length) * 2 ** Math.max(0, round - EVEN_ROUNDS);
       // With a single source, the page needs exactly as many keys as are left.
-      work += source.advance(all.length === 1 ? limit - found.length : Math.min(limit, share));
-      if (work < YIELD_ENTRIES && !(isLong && tickBudget.isSpent)) continue;
-      work = 0;
-      await tickBudget.nextStep();
+      const work = source.advance(all.length === 1 ? limit - found.length : Math.min(limit, share));
+      if (!pace.mustYieldAfter(work)) continue;
+      await deps.tickBudget.nextStep();
       // The page makes progress only once every source has.
-      if (round > 1 && clock.monotonicMs() >= endMs) break;
+      if (round > 1 && pace.isOver) break;
     }
     found = inKeyOrder([found, ...lagging.map((source) => source.drain())], order);
     // The last round is verified below.
     if (laggingSources(sources, found, request).length > 0) sources = verified(sources);
   }
   const page = cutPage(found, sources, request);
-  const values = new PageValues(deps, listed, endMs);
+  const values = new PageValues(deps, listed, pace.endMs);
   const unfitting = await values.add(page.entries);
   index?.notePage(values.bytes, values.count);
   const { entries } = values;
@@ -129,24 +160,22 @@ export async function scanOwned(
   };
 }
 
-/** Whether the page takes only one read for each of a few small values. */
-function isShortIndexedPage({ limit, range, listed }: ListRequest, indexes: KeyIndexes | undefined): boolean {
-  const bucket = limit <= SMALL_PAGE_KEYS && listed !== 'buckets' ? bucketOfRange(range) : undefined;
-  const index = bucket === undefined ? undefined : indexes?.ifReady(bucket);
-  return index !== undefined && limit * index.listedBytes <= SCAN_BYTES;
-}
-
 function sourcesOf(deps: CoordinatorDeps, request: ListRequest, indexes: KeyIndexes | undefined) {
   const isWitnessed = witnessedIn(request);
   const scansOf = (partitions: readonly Partition[]): readonly KeySource[] =>
     verified(partitions.map((partition) => new PartitionScan(deps, partition, request, isWitnessed(partition))));
-  const bucket =
-    request.partitions.length > 1 && request.listed !== 'buckets' ? bucketOfRange(request.range) : undefined;
+  const bucket = indexedBucketOf(request);
   const index = bucket === undefined ? undefined : indexes?.forListing(bucket);
   if (index === undefined) return { index, all: scansOf(request.partitions) };
-  const indexScan = new IndexScan(deps, index, request);
-  if (indexScan.incomplete.length > 0) indexes?.complete(index);
-  return { index, all: [...(indexScan.partitions.length > 0 ? [indexScan] : []), ...scansOf(indexScan.incomplete)] };
+  const scan = indexScanOf(deps, index, request, indexes);
+  return { index, all: [...(scan.partitions.length > 0 ? [scan] : []), ...scansOf(scan.incomplete)] };
+}
+
+/** Completes the index in the background, if it lacks some of the partitions. */
+function indexScanOf(deps: CoordinatorDeps, index: BucketIndex, request: ListRequest, indexes?: KeyIndexes): IndexScan {
+  const scan = new IndexScan(deps, index, request);
+  if (scan.incomplete.length > 0) indexes?.complete(index);
+  return scan;
 }
 
 /** Without the sources that no longer serve any partition. */

@@ -2,7 +2,7 @@
 
 import { type Partition, partition } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
-import { groupedBy, sum } from '../../core/lists.ts';
+import { groupedBy, groupsBy, sum } from '../../core/lists.ts';
 import { memoized } from '../../core/memoized.ts';
 import type { OnSplit } from '../../replication/coordinator/queries/query-machine.ts';
 import type { MembershipView } from '../../replication/membership/membership-view.ts';
@@ -16,26 +16,40 @@ export interface OfGroup<Self> {
   copyFor(partitions: Group): Self;
 }
 
-const groupsByView = new WeakMap<MembershipView, readonly Group[]>();
+interface Grouping {
+  readonly groups: readonly Group[];
+  /** By partition: the names of its owners. */
+  readonly owners: readonly string[];
+}
 
-/** With three replicas, three nodes have one group, and five have at most ten. */
-export function groupsOf(view: MembershipView): readonly Group[] {
-  return memoized(groupsByView, view, () =>
-    groupedByOwners(
-      view,
-      view.state.ownership.map((_, at) => partition(at)),
-    ),
+const groupings = new WeakMap<MembershipView, Grouping>();
+
+/** With three replicas, three nodes have one group, and five have at most ten. `only`: the partitions, if not all. */
+export function groupsOf(view: MembershipView, only?: Group): readonly Group[] {
+  if (only?.length === 1) return [only];
+  const { groups, owners } = memoized(groupings, view, () => groupingOf(view));
+  return only === undefined ? groups : groupsBy(only, (one) => owners[one]);
+}
+
+function groupingOf(view: MembershipView): Grouping {
+  const all = partitionsOf(view);
+  const owners = all.map(
+    (one) =>
+      `${view
+        .servingOwnersOf(one)
+        .map(({ id }) => id)
+        .sort()}`,
   );
+  return { groups: groupsBy(all, (one) => owners[one]), owners };
 }
 
-export function groupedByOwners(view: MembershipView, partitions: Group): readonly Group[] {
-  const ownersOf = (one: Partition): string =>
-    `${view
-      .servingOwnersOf(one)
-      .map(({ id }) => id)
-      .sort()}`;
-  return [...groupedBy(partitions, ownersOf).values()];
-}
+/** `count` partitions from `first` on. */
+export const partitionsFrom = (first: number, count: number): Group =>
+  Array.from({ length: count }, (_, at) => partition(first + at));
+
+/** All partitions, or `only` one. */
+export const partitionsOf = ({ state }: MembershipView, only?: Partition): Group =>
+  only === undefined ? partitionsFrom(0, state.ownership.length) : [only];
 
 /** It stands for its group wherever only the owners matter. */
 export function firstOf([first]: Group): Partition {

@@ -81,6 +81,8 @@ export interface ListKeysRequest extends KeyBounds {
   readonly bucket: string;
   /** Continues a listing, with the cursor of an earlier page of the bucket. */
   readonly cursor?: string | undefined;
+  /** `partition`: one partition after another, each in the order of its keys. Default: `key`. */
+  readonly order?: 'key' | 'partition' | undefined;
   /** Lists the same keys from the highest to the lowest. */
   readonly reverse?: boolean | undefined;
   /** Maximum number of keys per page. A page may have fewer, although more follow. */
@@ -100,6 +102,8 @@ export interface ListKeysResult {
   readonly entries: readonly ListedEntry[];
   /** The start of the next page. Undefined after the last page. */
   readonly cursor: string | undefined;
+  /** In the order of partitions: the one in which the next page begins. All before it have been listed. */
+  readonly nextPartition?: number | undefined;
   /** False if too few owners of some partitions have replied: their keys may be missing. */
   readonly isComplete: boolean;
   /**
@@ -113,6 +117,8 @@ export interface ListKeysResult {
 
 export interface ListedEntry {
   readonly key: string;
+  /** Only in the order of partitions. */
+  readonly partition?: number;
   readonly found?: Pick<GetResult, 'siblings' | 'context'>;
 }
 

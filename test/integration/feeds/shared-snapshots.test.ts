@@ -21,9 +21,9 @@ async function load(cluster: InProcessCluster, node: string, bucket: string): Pr
 it.each([
   { keys: 'few keys', bucket: 'b', count: 10, bytes: 1, stepsMax: 5 },
   { keys: 'few linearizable keys', bucket: 'agreed', count: 10, bytes: 1, stepsMax: 5 },
-  { keys: 'several pages of keys', bucket: 'b', count: 1500, bytes: 1, stepsMax: PARTITIONS / 2 },
-  { keys: 'one large partition key', bucket: 'b~room', count: 1100, bytes: 1, stepsMax: PARTITIONS + 2 },
-  { keys: 'large values', bucket: 'b', count: 20, bytes: 300_000, stepsMax: PARTITIONS + 2 },
+  { keys: 'several pages of keys', bucket: 'b', count: 1500, bytes: 1, stepsMax: 10 },
+  { keys: 'one large partition key', bucket: 'b~room', count: 1100, bytes: 1, stepsMax: 8 },
+  { keys: 'large values', bucket: 'b', count: 20, bytes: 300_000, stepsMax: 14 },
 ])(
   'snapshots of $keys come one after another, in steps of at most a page',
   async ({ bucket, count, bytes, stepsMax }) => {

@@ -127,11 +127,12 @@ it.each([
 ])('scans nothing for %s, and exchanges clocks only if that is cheaper', async (_, value, limit, exchanges) => {
   const { cluster, fill, warm, list, watchMessages } = await start(3);
   await fill(numbered(40), 'b', value);
+  await fill(numbered(100, 'z'));
   await warm({ values: true });
   await list('n1', { values: true });
   const scans = cluster.ids.map((id) => vi.spyOn(cluster.store(id), 'scanOutlines'));
   const methods = watchMessages();
-  expect((await list('n1', { values: true, limit })).entries).toHaveLength(40);
+  expect((await list('n1', { values: true, limit, prefix: 'k' })).entries).toHaveLength(40);
   expect([methods.includes(METHOD.changes), methods.includes(METHOD.list)]).toEqual([exchanges, !exchanges]);
   expect(scans.flatMap(({ mock }) => mock.calls)).toEqual([]);
 });

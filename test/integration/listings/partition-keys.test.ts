@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import type { ListKeysRequest } from '../../../src/replication/coordinator/api.ts';
-import { scan } from '../../../src/server/redis/keys/key-space.ts';
+import { scan } from '../../../src/server/redis/keys/scan.ts';
 import { redisDepsOf } from '../../support/cluster-redis.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';

@@ -11,8 +11,8 @@ import { livingKeys } from './remains.ts';
  * What listings show, from all their pages together.
  *
  * 1. Every page is answered, as long as the process lives that was asked.
- * 2. The keys ascend by their bytes, or descend in reverse, so none comes twice; they lie within the bounds, and no
- *    page is over its limit.
+ * 2. The keys ascend by their bytes, descend in reverse, or ascend by partition first. So none comes twice. They lie
+ *    within the bounds, and no page is over its limit.
  * 3. No key is shown that nobody has written.
  * 4. A listing that came to the end without a gap has every key with a value that all owners had on disk when it began,
  *    unless that may have been overwritten or deleted by then, or a disk has silently lost its record meanwhile.
@@ -22,7 +22,11 @@ import { livingKeys } from './remains.ts';
 export function checkListings(simulation: Simulation): void {
   for (const listing of simulation.clients.listings.all) {
     simulation.tally.judged('listings');
-    for (const what of [...unanswered(simulation, listing), ...misplaced(listing), ...unwritten(simulation, listing)])
+    for (const what of [
+      ...unanswered(simulation, listing),
+      ...misplaced(simulation, listing),
+      ...unwritten(simulation, listing),
+    ])
       report(simulation, listing, what);
     if (listing.isWhole) checkWhole(simulation, listing);
   }
@@ -36,9 +40,12 @@ function unanswered({ machines }: Simulation, { pages }: Listing): readonly stri
   return isWaiting ? ['was never answered'] : [];
 }
 
-function misplaced({ pages, bounds, limit, reverse }: Listing): readonly string[] {
+function misplaced(simulation: Simulation, { pages, bounds, limit, reverse, order }: Listing): readonly string[] {
+  const { bucket } = simulation.clients.listings;
+  const rankOf = (key: string): number => (order === 'key' ? 0 : simulation.partitionOf(objectKey(bucket, key)));
+  const isAfter = (key: string, last: string): boolean => (rankOf(key) - rankOf(last) || compare(key, last)) > 0;
   const keys = reverse ? keysOf({ pages }).toReversed() : keysOf({ pages });
-  const found = keys.filter((key, index) => index > 0 && compare(keys[index - 1] ?? '', key) >= 0);
+  const found = keys.filter((key, index) => index > 0 && !isAfter(key, keys[index - 1] ?? ''));
   return [
     ...found.map((key) => `has ${key} in the wrong place`),
     ...keys.filter((key) => !isWithin(key, bounds)).map((key) => `has ${key}, which was not asked for`),

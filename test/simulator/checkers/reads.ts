@@ -35,6 +35,7 @@ interface Due {
  * 5. Nothing that an acknowledged write covered is shown by such a read (no resurrection), unless it is as in 4.
  * 6. If such a read has reached a majority, it shows no earlier value of that write's chain either, whatever the
  *    contexts on the way have left out (rule short-contexts).
+ * 7. Point 5 also holds for the keys of a complete listing (rule witnesses-match).
  */
 export function checkReads(simulation: Simulation): void {
   for (const key of simulation.history.keys()) new ReadsOfKey(simulation, key).check();
@@ -162,8 +163,10 @@ class ReadsOfKey {
       ) {
         this.addDue(due, write);
       }
-      if (read.answer?.kind === 'read' && read.answer.owners > 0)
-        this.checkDue(read, read.answer, due[read.answer.n - read.answer.owners + 1]);
+      if (read.answer?.kind !== 'read') continue;
+      const { n, owners, agreeing } = read.answer;
+      if (owners > 0) this.checkDue(read, read.answer, due[n - owners + 1]);
+      if (agreeing !== undefined) this.checkListed(read, read.answer, due[n - agreeing + 1]);
     }
   }
 
@@ -209,6 +212,12 @@ class ReadsOfKey {
     const back = siblings.find(({ dot }) => hasDot(due.covered, dot) || (owners > n / 2 && hasDot(due.chained, dot)));
     if (back !== undefined)
       this.report('resurrection', read, `shows ${back.value}, which an acknowledged write had covered before`);
+  }
+
+  private checkListed(read: Request, { siblings }: Read, due: Due | undefined): void {
+    const back = due && siblings.find(({ dot }) => hasDot(due.covered, dot));
+    if (back !== undefined)
+      this.report('resurrection', read, `lists ${back.value}, which an acknowledged write had covered before`);
   }
 
   private isLost(event: WriteEvent): boolean {

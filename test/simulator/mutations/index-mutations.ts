@@ -3,6 +3,7 @@ import type { Mutation } from './mutation.ts';
 const RULE = 'index-has-all-keys';
 const DRAWN = { rule: RULE, checkers: ['listings'], features: ['keys', 'listings'], seedsMax: 60 } as const;
 const TESTED = { rule: RULE, test: 'test/integration/listings/indexed-listings.test.ts' } as const;
+const WITNESSED = { ...DRAWN, rule: 'witnesses-match', checkers: ['resurrection'] } as const;
 
 export const INDEX_MUTATIONS: readonly Mutation[] = [
   {
@@ -25,5 +26,34 @@ export const INDEX_MUTATIONS: readonly Mutation[] = [
     find: 'return isServed;',
     replace: 'return true;',
     ...TESTED,
+  },
+  {
+    name: 'an index remembers its checks although a read has failed',
+    file: 'features/listings/index/checked-partitions.js',
+    find: 'this.last.faults !== faults',
+    replace: 'false',
+    ...TESTED,
+  },
+  {
+    name: 'a witness is trusted whatever its dot',
+    file: 'features/listings/witness.js',
+    find: 'sameDot(a, b)',
+    replace: 'true',
+    ...WITNESSED,
+  },
+  {
+    name: 'an index keeps the dot of a replaced value',
+    file: 'features/listings/index/bucket-index.js',
+    find: 'slots.slotOf(partition, dot))',
+    replace: 'slots.slotOf(partition, dot), false)',
+    rule: 'witnesses-match',
+    test: 'test/integration/listings/witnesses.test.ts',
+  },
+  {
+    name: 'a page by partition goes on beyond the end of an owner that has more keys',
+    file: 'features/listings/traversal/by-partition.js',
+    find: 'next: cut ?? this.startOf(end)',
+    replace: 'next: this.startOf(end)',
+    ...DRAWN,
   },
 ];

@@ -1,7 +1,7 @@
 import { epoch, type NodeId, type ObjectKey, objectKey } from '../../../src/core/ids.ts';
 import type { KeyBounds } from '../../../src/core/key-range.ts';
 import { StoreError } from '../../../src/platform/contracts/errors.ts';
-import type { ListedEntry, ListKeysResult } from '../../../src/replication/coordinator/api.ts';
+import type { ListedEntry, ListKeysRequest, ListKeysResult } from '../../../src/replication/coordinator/api.ts';
 import type { Answer, Siblings, WriteEvent } from '../history.ts';
 import { isHealthy } from '../planning/bad-node-plan.ts';
 import { bucketName, firstSegmentOf, keyName, keyNumberOf } from '../planning/key-names.ts';
@@ -16,6 +16,7 @@ export interface Listing {
   readonly bounds: KeyBounds;
   readonly limit: number;
   readonly reverse: boolean;
+  readonly order: 'key' | 'partition';
   readonly beganMs: number;
   /** The values that all owners had on their disks when it began. */
   readonly held: readonly WriteEvent[];
@@ -56,13 +57,14 @@ export class Listings {
 
   async run(operation: Operation): Promise<void> {
     const { spells = [] } = this.simulation.plan;
-    const { bounds, limit, reverse, values } = this.draw(operation.id);
+    const { bounds, limit, reverse, order, values, r } = this.draw(operation.id);
     const beganMs = this.simulation.world.nowMs;
     const listing: Listing = {
       operation,
       bounds,
       limit,
       reverse,
+      order,
       beganMs,
       held: this.held(),
       pages: [],
@@ -82,7 +84,10 @@ export class Listings {
         cursor,
         limit,
         reverse,
+        // As SCAN does, which makes it valid during an upgrade too.
+        ...(order === 'partition' && { order, partition: 0, partitionCount: this.simulation.plan.shape.partitions }),
         values,
+        r,
         timeoutMs: operation.timeoutMs,
       };
       const page = machine && (await this.page(machine, listing, request));
@@ -91,13 +96,14 @@ export class Listings {
       isComplete &&= page.isComplete;
     } while (cursor !== undefined);
     this.simulation.tally.note(isComplete ? 'a listing was whole' : 'a listing lacked partitions');
+    if (isComplete && order === 'partition') this.simulation.tally.note('a listing by partition was whole');
     listing.isWhole = isComplete;
   }
 
   private async page(
     machine: Machine,
     { pages, operation }: Listing,
-    request: Parameters<NonNullable<Machine['node']>['api']['keys']['list']>[0],
+    request: ListKeysRequest,
   ): Promise<ListKeysResult | undefined> {
     const { world, tally } = this.simulation;
     const { node } = machine;
@@ -116,7 +122,9 @@ export class Listings {
       page.keys = result.entries.map(({ key }) => key);
       // Where it may have changed meanwhile, only what all nodes have is due.
       const n = node.membership.view === view ? view.state.n : this.simulation.plan.shape.nodes;
-      for (const entry of result.entries) this.noteRead(machine, operation, invokedMs, entry, n);
+      const isOfQuorum = request.r === 'quorum' && result.isComplete && node.membership.view === view;
+      const owners = { n, agreeing: isOfQuorum ? Math.floor(n / 2) + 1 : 1 };
+      for (const entry of result.entries) this.noteRead(machine, operation, invokedMs, entry, owners);
       return result;
     } catch (error) {
       if (error instanceof StoreError) tally.note(`listing refused: ${error.code}`);
@@ -127,13 +135,13 @@ export class Listings {
     }
   }
 
-  /** What a listing shows under a key is a read of one owner, and judged as one. */
+  /** What a listing shows under a key is judged as a read of one owner, with which others agree. */
   private noteRead(
     machine: Machine,
     operation: Operation,
     invokedMs: number,
     { key, found }: ListedEntry,
-    n: number,
+    owners: { readonly n: number; readonly agreeing: number },
   ): void {
     if (found === undefined) return;
     const { history, world } = this.simulation;
@@ -151,7 +159,7 @@ export class Listings {
         kind: 'read',
         ...this.opened(object, found),
         ...{ required: 1, owners: 1, fallbacks: 0, epoch: epoch(0) },
-        n,
+        ...owners,
       },
     });
   }
@@ -168,7 +176,9 @@ export class Listings {
     });
   }
 
-  private draw(id: number): Pick<Listing, 'bounds' | 'limit' | 'reverse'> & { readonly values: boolean } {
+  private draw(
+    id: number,
+  ): Pick<Listing, 'bounds' | 'limit' | 'reverse' | 'order'> & Pick<ListKeysRequest, 'values' | 'r'> {
     const { plan } = this.simulation;
     const { seed, shape } = plan;
     const key = (name: number): string => keyName(plan, Math.floor(shape.keys * roll(seed, name, id)));
@@ -185,10 +195,13 @@ export class Listings {
       { start: isDrawn(66) ? key(65) : segment, end: `${segment}${isDrawn(68) ? 'k5' : 'z'}` },
       { start: segment, end: roll(seed, 173, id) < 0.5 ? key(69) : undefined },
     ];
+    const order = roll(seed, 2601, id) < 0.3 ? 'partition' : 'key';
     return {
+      order,
+      r: roll(seed, 2602, id) < 0.6 ? 'quorum' : undefined,
       bounds: (shape.hasPartitionKeys && narrowed[Math.floor(4 * roll(seed, 172, id))]) || bounds,
       limit: 1 + Math.floor(60 * roll(seed, 70, id) ** 2),
-      reverse: roll(seed, 171, id) < 0.4,
+      reverse: order === 'key' && roll(seed, 171, id) < 0.4,
       values: roll(seed, 71, id) < 0.5,
     };
   }

@@ -64,6 +64,11 @@ describe('a listing as JSON', () => {
     ]);
   });
 
+  test('passes on an order and a span of partitions', async () => {
+    await http.request('GET', '/v1/kv/b?order=partition&partition=3&partitions=20');
+    expect(store.query).toMatchObject([{ order: 'partition', partition: 3, partitionCount: 20 }]);
+  });
+
   test('has siblings in the form of a 300 answer', async () => {
     expect((await http.request('GET', '/v1/kv/b?values=true&limit=1')).json()).toMatchObject({
       items: [{ key: 'k0000', context: '1', siblings: [{ contentType: 'text/plain', value: 'ü', meta: {} }] }],
@@ -119,6 +124,8 @@ test.each([
   ['prefix=a&prefix=b', 'prefix'],
   ['timeout=0s', 'timeout'],
   ['r=0', 'r'],
+  ['order=random', 'order'],
+  ['partition=1&partitions=0', 'partitions'],
   ['explain=1', 'explain'],
 ])('?%s is refused', async (query, field) => {
   const response = await http.request('GET', `/v1/kv/b?${query}`);

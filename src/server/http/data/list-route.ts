@@ -131,12 +131,14 @@ class ListStream implements ResponseStream {
     return this.at && `${JSON.stringify(endJson(this.at))}\n`;
   }
 
-  private chunkOf({ cursor, isComplete, isDegraded, explanation }: ListEnd, texts: readonly string[]): ResponseChunk {
+  private chunkOf(end: ListEnd, texts: readonly string[]): ResponseChunk {
+    const { cursor, nextPartition, isComplete, isDegraded, explanation } = end;
     this.left -= texts.length;
     const lines = texts.map((text) => `${text}\n`).join('');
     return new ResponseChunk(lines, () => {
       this.at = {
         cursor,
+        nextPartition,
         isComplete: isComplete && this.at?.isComplete !== false,
         isDegraded: isDegraded || this.at?.isDegraded,
         explanation,
@@ -147,8 +149,9 @@ class ListStream implements ResponseStream {
 
 type ListEnd = Omit<ListKeysResult, 'entries'>;
 
-const endJson = ({ cursor, isComplete, isDegraded, explanation }: ListEnd): object => ({
+const endJson = ({ cursor, nextPartition, isComplete, isDegraded, explanation }: ListEnd): object => ({
   cursor: cursor ?? null,
+  ...(nextPartition !== undefined && { nextPartition }),
   complete: isComplete,
   ...(isDegraded && { degraded: true }),
   ...(explanation && { explain: explanation }),

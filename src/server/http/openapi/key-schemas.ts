@@ -73,6 +73,11 @@ export const PROBLEM = z
 
 const listEnd = z.object({
   cursor: text.nullable().describe('Send it to get the next page. Null after the last page.'),
+  nextPartition: z
+    .int()
+    .min(0)
+    .optional()
+    .describe('With `order=partition`: the partition in which the next page begins.'),
   complete: z.boolean().describe('False if keys may be missing, because too few owners have replied.'),
   degraded: z
     .literal(true)

@@ -82,11 +82,15 @@ export const LIST_QUERY = {
   prefix,
   start: text('Only this key and later ones.'),
   end: text('Only keys before this one.').min(1),
+  order: z
+    .enum(['key', 'partition'])
+    .describe('`partition` lists one partition after another, each in the order of its keys.'),
   reverse: flag('List the keys in descending order.'),
   limit: z.int().min(1).max(LIST_LIMIT_MAX).describe('The maximum number of keys.'),
   cursor: text('The `cursor` of the previous page.'),
   values: flag('Include the values.'),
   partition: z.int().min(0).describe('Only keys of this partition.'),
+  partitions: z.int().min(1).describe('With `partition`: the number of partitions to list, from that one on.'),
   r: z
     .union([z.int().min(1), z.enum(['one', 'quorum', 'all'])])
     .describe('The owners that must reply in each partition.'),

@@ -19,7 +19,19 @@ const PATCH_NAMES = [...TOUCH_NAMES, 'returnvalue'];
 const QUORUM_NAMES = ['r', 'pr', 'w', 'pw', 'sloppy', 'timeout'];
 const BATCH_NAMES = [...QUORUM_NAMES, 'ttl', 'expires', 'returnvalue', 'explain', 'keepttl', 'shared'];
 const RANGE_NAMES = ['prefix', 'start', 'end'];
-const LIST_NAMES = [...RANGE_NAMES, 'reverse', 'limit', 'cursor', 'values', 'partition', 'r', 'timeout', 'explain'];
+const LIST_NAMES = [
+  ...RANGE_NAMES,
+  'order',
+  'reverse',
+  'limit',
+  'cursor',
+  'values',
+  'partition',
+  'partitions',
+  'r',
+  'timeout',
+  'explain',
+];
 const NOTHING: ReadonlyMap<string, string> = new Map();
 
 export function readParameters(query: string | undefined) {
@@ -101,11 +113,13 @@ export function listParameters(query: string | undefined) {
     prefix: given.get('prefix'),
     start: given.get('start'),
     end: given.get('end'),
+    order: orderOf(given.get('order')),
     reverse: parseBoolean('reverse', given.get('reverse') ?? 'false'),
     limit: limit === undefined ? undefined : Number(limit),
     cursor: given.get('cursor'),
     values: parseBoolean('values', given.get('values') ?? 'false'),
     partition: partitionOf(given.get('partition')),
+    partitionCount: partitionCountOf(given.get('partitions')),
     r: countLevel(given.get('r')),
     explain: explainOf(given.get('explain')),
     timeoutMs: timeoutOf(given.get('timeout')),
@@ -116,6 +130,17 @@ function partitionOf(text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
   if (/^(?:0|[1-9][0-9]{0,4})$/.test(text)) return Number(text);
   throw badParameter('partition', 'is the number of a partition');
+}
+
+function partitionCountOf(text: string | undefined): number | undefined {
+  if (text === undefined) return undefined;
+  if (/^[1-9][0-9]{0,4}$/.test(text)) return Number(text);
+  throw badParameter('partitions', 'is a number of partitions, from 1');
+}
+
+function orderOf(text: string | undefined): 'key' | 'partition' | undefined {
+  if (text === undefined || text === 'key' || text === 'partition') return text;
+  throw badParameter('order', 'is key or partition');
 }
 
 /** Levels by zone are not allowed in a listing, because the partitions have owners in different zones. */

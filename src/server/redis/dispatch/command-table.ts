@@ -6,6 +6,7 @@ import * as session from '../connection/session-commands.ts';
 import { cluster } from '../discovery/cluster-commands.ts';
 import { info, keyspaceSection, keyspaceWanted } from '../discovery/server-info.ts';
 import * as space from '../keys/key-space.ts';
+import { scan } from '../keys/scan.ts';
 import { type Done, OK, Status } from '../protocol/reply.ts';
 import type { SubscriptionKind } from '../pubsub/messages.ts';
 import { type ScriptForm, scriptPlan } from '../scripts/script-plan.ts';
@@ -129,7 +130,7 @@ const ROWS: Readonly<Record<string, Command>> = {
   SPUBLISH: row([2, 2], (runner, args, done, name) => runner.publish(name, args, done), 'publishes'),
   PUBSUB: row([1, ANY], ({ pubsub }, args, done) => pubsub.introspect(args, done), 'not-in-multi'),
 
-  SCAN: onDatabase([1, ANY], space.scan),
+  SCAN: onDatabase([1, ANY], scan),
   KEYS: onDatabase([1, 1], space.keys),
   DBSIZE: onDatabase([0, 0], space.countKeys),
   RANDOMKEY: onDatabase([0, 0], space.randomKey),

@@ -1,12 +1,10 @@
-import { hasPartitionKeys } from '../../../core/bucket-name.ts';
 import { DELETE } from '../../../core/key-change.ts';
 import { isAscii } from '../../../features/collections/types/json-form.ts';
 import { typeOf } from '../../../features/collections/types/stored-value.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { ListedEntry, ListKeysRequest } from '../../../replication/coordinator/api.ts';
 import { countDemand, itemsDemand, listingDemand } from '../../serving/admission/demand.ts';
-import { numberIn, Options } from '../commands/arguments.ts';
-import { CommandError, NOT_AN_INTEGER, SYNTAX } from '../commands/command-error.ts';
+import { CommandError } from '../commands/command-error.ts';
 import { type Glob, glob } from '../commands/glob.ts';
 import { type InfoSource, info } from '../discovery/server-info.ts';
 import { partlyApplied, wrongBucket } from '../protocol/errors.ts';
@@ -24,94 +22,20 @@ export interface KeySpace extends InfoSource {
 
 export type SpaceCommand = (space: KeySpace, args: readonly string[]) => Promise<Reply>;
 
-const PAGE_KEYS = 1000;
+export const PAGE_KEYS = 1000;
 const DELETES_AT_ONCE = 100;
 const LISTINGS_AT_ONCE = 16;
-const NAMES_BYTES_MAX = 16 * 1024 * 1024;
-const PARTITION_TOO_LARGE = 'ERR a partition has too many keys for one reply: narrow MATCH, or list them over HTTP';
-const COUNT = 10;
-/** Fraction of the request timeout after which `SCAN` returns early. */
-const SCAN_SHARE = 0.25;
-/** An owner may pass all keys of the bucket's index to list several partitions, which pays only for so many. */
-const SHARING_PARTITIONS_MIN = 8;
-/** Partitions vary in size, and a second page would cost another listing. */
-const SHARED_KEYS = 0.75 * PAGE_KEYS;
+export const NAMES_BYTES_MAX = 16 * 1024 * 1024;
 
-/**
- * A stateless scan: the cursor is the next partition's number, so any node can continue, and no key is skipped. A reply
- * has whole partitions: `COUNT` says how many keys are enough. A database with few keys fits into one reply.
- */
-export async function scan(space: KeySpace, [cursor = '', ...args]: readonly string[]): Promise<Reply> {
-  const { clock, limits } = space.service.options;
-  const { pattern, count, type } = scanOptions(args);
-  const { partitions } = space.service.api.cluster();
-  let partition = /^\d{1,19}$/.test(cursor) ? Number(cursor) : Number.NaN;
-  if (Number.isNaN(partition)) throw new CommandError('ERR invalid cursor');
-  if (partition >= partitions) return ['0', []];
-  const endMs = clock.monotonicMs() + SCAN_SHARE * limits.requestTimeoutMs;
-  if (partition === 0) {
-    const all = await page(space, { pattern, type });
-    if (all.cursor === undefined) return ['0', matching(all.entries, pattern, type)];
-  }
-  // Without partition keys, a partition has only its share of the keys.
-  let leftBytes = hasPartitionKeys(space.bucket) ? NAMES_BYTES_MAX : Number.POSITIVE_INFINITY;
-  const found: string[] = [];
-  const first = partition;
-  let listed = 0;
-  do {
-    const before = found.length;
-    // With partition keys, the sizes of some partitions say nothing about the next.
-    const fitting = hasPartitionKeys(space.bucket) ? 1 : partitionsPerListing(partition - first, listed, before, count);
-    const partitionCount = Math.min(fitting, partitions - partition);
-    for await (const entries of pages(space, { pattern, type, partition, partitionCount })) {
-      listed += entries.length;
-      for (const name of matching(entries, pattern, type)) {
-        leftBytes -= name.length;
-        if (leftBytes < 0 && before > 0) return [String(partition), found.slice(0, before)];
-        if (leftBytes < 0) throw new CommandError(PARTITION_TOO_LARGE);
-        found.push(name);
-      }
-    }
-    partition += partitionCount;
-  } while (partition < partitions && found.length < count && clock.monotonicMs() < endMs);
-  return [partition === partitions ? '0' : String(partition), found];
-}
-
-/**
- * Small partitions share a listing: as many as will probably fill a page, or the reply of `count` keys. The estimate is
- * from the partitions that are `done`, in which `found` of the `listed` keys have matched.
- */
-function partitionsPerListing(done: number, listed: number, found: number, count: number): number {
-  const perPage = Math.floor((done * SHARED_KEYS) / (listed + 1));
-  const perReply = Math.ceil((done * count) / (found + 1));
-  if (Math.min(perPage, perReply) < SHARING_PARTITIONS_MIN) return 1;
-  return Math.max(SHARING_PARTITIONS_MIN, Math.min(perPage, perReply - done));
-}
-
-function scanOptions(args: readonly string[]) {
-  const options = new Options(args);
-  let [pattern, count, type]: [Glob, number, string | undefined] = [glob('*'), COUNT, undefined];
-  for (let option = options.next(); option !== undefined; option = options.next()) {
-    if (option === 'MATCH') pattern = glob(options.value());
-    else if (option === 'COUNT') count = numberIn(options.value());
-    else if (option === 'TYPE') type = options.value().toLowerCase();
-    else throw new CommandError(SYNTAX);
-  }
-  if (count < 1) throw new CommandError(NOT_AN_INTEGER);
-  return { pattern, count, type };
-}
-
-interface Wanted {
+interface Wanted extends Partial<Pick<ListKeysRequest, 'order' | 'partition' | 'partitionCount' | 'cursor' | 'limit'>> {
   readonly pattern: Glob;
   /** Set if content types are needed as well, to filter by type. */
   readonly type?: string | undefined;
-  readonly partition?: number;
-  readonly partitionCount?: number;
-  readonly cursor?: string | undefined;
 }
 
 /** Lists one page of keys. Errors: `quorum-impossible` if keys may be missing. */
-const page = (space: KeySpace, wanted: Wanted) => space.buckets.read(space.bucket, () => listPage(space, wanted));
+export const page = (space: KeySpace, wanted: Wanted) =>
+  space.buckets.read(space.bucket, () => listPage(space, wanted));
 
 async function listPage({ service, buckets, bucket }: KeySpace, { pattern, type, ...where }: Wanted) {
   // The store takes a prefix as text, and one that is not ASCII may end within a UTF-8 character.
@@ -121,9 +45,9 @@ async function listPage({ service, buckets, bucket }: KeySpace, { pattern, type,
   const request: ListKeysRequest = {
     bucket,
     prefix,
+    limit: PAGE_KEYS,
     ...where,
     timeoutMs,
-    limit: PAGE_KEYS,
     values: type === undefined ? false : 'heads',
   };
   const found = await service.admission.run(listingDemand(request, service.api.keys), () =>
@@ -144,13 +68,11 @@ async function* pages(space: KeySpace, wanted: Wanted): AsyncGenerator<readonly 
   } while (cursor !== undefined);
 }
 
-function matching(entries: readonly ListedEntry[], pattern: Glob, type?: string): string[] {
-  const isOfType = ({ found }: ListedEntry): boolean =>
-    type === undefined || found?.siblings.some(({ contentType }) => typeOf(contentType) === type) === true;
-  return entries
-    .filter(isOfType)
-    .map(({ key }) => nameOf(key))
-    .filter((name) => pattern.matches(name));
+/** Undefined if the key does not match the pattern, or has another type. */
+export function matchingName({ key, found }: ListedEntry, pattern: Glob, type?: string): string | undefined {
+  if (type !== undefined && !found?.siblings.some(({ contentType }) => typeOf(contentType) === type)) return undefined;
+  const name = nameOf(key);
+  return pattern.matches(name) ? name : undefined;
 }
 
 /** Takes the owners' counts where they are exact, and lists the other partitions. */
@@ -192,7 +114,9 @@ export async function keys(space: KeySpace, [text = '']: readonly string[]): Pro
   const names: string[] = [];
   let bytes = 0;
   for await (const entries of pages(space, { pattern }))
-    for (const name of matching(entries, pattern)) {
+    for (const entry of entries) {
+      const name = matchingName(entry, pattern);
+      if (name === undefined) continue;
       bytes += name.length;
       if (bytes > NAMES_BYTES_MAX) throw new CommandError('ERR too many keys for one reply: use SCAN');
       names.push(name);
