@@ -35,6 +35,8 @@ export interface NodeApi {
   /** The slowest requests for single keys in the last hour, at most 50. */
   slowest(): readonly SlowRequest[];
   readonly slowBulk: SlowBulkRequests;
+  /** The number of partitions, without the cost of a view of the cluster. */
+  partitionCount(): number;
   ring(): RingView;
   ringOf(bucket: string, key: string): KeyPlacement;
   sync(): SyncView;

@@ -197,6 +197,10 @@ export class LocalApi implements NodeApi {
     return { epoch: view.epoch, partitions };
   }
 
+  partitionCount(): number {
+    return requireView(this.deps).state.ownership.length;
+  }
+
   ringOf(bucket: string, key: string): KeyPlacement {
     const view = requireView(this.deps);
     const partitionId = this.deps.partitionOf(objectKey(bucket, key));

@@ -258,6 +258,10 @@ export class MemoryNodeApi implements admin.NodeApi, api.KeyApi {
     return { node: this.node, oldestMs: null, unheard: 0, partitions: [] };
   }
 
+  partitionCount(): number {
+    return 1;
+  }
+
   ringOf(_bucket: string, _key: string): admin.KeyPlacement {
     return { epoch: epoch(this.version), partition: partition(0), owners: [this.node], preferenceList: [this.node] };
   }

@@ -12,7 +12,7 @@ import type { MembershipView } from '../../replication/membership/membership-vie
 import { ClockExchange, type LocalPartitions, type ReportedPage } from './clock-exchange.ts';
 import { compareCopies } from './divergent-keys.ts';
 import type { KeyIndexes } from './index/key-indexes.ts';
-import { isSmallPage, type Listed, type ListRequest, type OwnedPage, type Position } from './list-request.ts';
+import { isSmallPage, type ListRequest, listedFor, type OwnedPage, type Position } from './list-request.ts';
 import { GroupTally, type ListingQuorum } from './listing-quorum.ts';
 import { chooseWay, type ListingWay } from './listing-way.ts';
 import { fetchPage, type ListMethod, scanOwned, whenDurable } from './owned-keys.ts';
@@ -278,9 +278,4 @@ function quorumOf(view: MembershipView, { bucket, r }: ListKeysRequest): Listing
   const level = r ?? 'quorum';
   if (!isWithin(level, state.n)) throw new StoreError('bad-parameter', `r: expected 1..${state.n}`, { field: 'r' });
   return { kind: 'required', level };
-}
-
-function listedFor(values: ListKeysRequest['values']): Listed {
-  if (values === 'heads') return 'heads';
-  return values ? 'values' : 'keys';
 }

@@ -23,6 +23,11 @@ export type Listed = (typeof LISTED)[number];
 
 const LISTED = ['keys', 'values', 'buckets', 'heads'] as const;
 
+export function listedFor(values: boolean | 'heads'): Listed {
+  if (values === 'heads') return 'heads';
+  return values ? 'values' : 'keys';
+}
+
 export const hasContainers = (listed: Listed): boolean => listed === 'values' || listed === 'heads';
 
 /** Where a listing continues. */

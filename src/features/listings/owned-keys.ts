@@ -7,7 +7,6 @@ import { sum } from '../../core/lists.ts';
 import { defineMethod } from '../../platform/rpc/method.ts';
 import type { CoordinatorDeps } from '../../replication/coordinator/coordinator-deps.ts';
 import type { OwnerMethod, OwnerQueries } from '../../replication/coordinator/queries/owner-queries.ts';
-import type { BucketIndex } from './index/bucket-index.ts';
 import { IndexScan } from './index/index-scan.ts';
 import type { KeyIndexes } from './index/key-indexes.ts';
 import { type KeySource, SCAN_BYTES, type ScannedKey, SPREAD } from './key-source.ts';
@@ -15,6 +14,7 @@ import {
   isSmallPage,
   type ListRequest,
   type OwnedPage,
+  type Position,
   readReply,
   readRequest,
   SMALL_PAGE_KEYS,
@@ -27,6 +27,10 @@ import { PageValues } from './page-values.ts';
 import { partitionsIn } from './partition-groups.ts';
 import { PartitionScan } from './partition-scan.ts';
 import { PartitionWalk } from './partition-walk.ts';
+
+interface ScannedPage extends OwnedPage {
+  readonly entries: readonly ScannedKey[];
+}
 
 export type ListMethod = OwnerMethod<ListRequest, OwnedPage>;
 
@@ -69,10 +73,8 @@ export async function fetchPage(
 
 /** After these rounds, each reads twice as much as the last: one partition key may have all keys of the page. */
 const EVEN_ROUNDS = 3;
-/** A short walk of at most so many partitions is not long work. */
+/** A walk of at most so many partitions is short work, if its page is small. */
 const FEW_PARTITIONS_MAX = 8;
-/** An index only spares a walk its empty partitions. So a walk counts towards one if its page has passed more than these. */
-const DENSE_PARTITIONS_MAX = 32;
 
 /** Lists this node's keys in some of its partitions. Errors: conflict (as `Ownership.check`), storage-failed, overloaded. */
 export async function scanOwned(
@@ -85,14 +87,34 @@ export async function scanOwned(
   const isLong = !isShortPage(request, indexes);
   if (isLong) await deps.tickBudget.firstStep();
   const pace = new PagePace(deps, isLong, deadlineMs);
-  const { partitions, start } = request;
-  if (start === undefined) return mergeSources(deps, request, pace, indexes);
+  const { start } = request;
+  return start === undefined ? mergeSources(deps, request, pace, indexes) : inTurn(deps, request, start, pace, indexes);
+}
+
+/** Lists one partition after another. If all keys fit into the page, the index finds them without a scan of each. */
+async function inTurn(
+  deps: CoordinatorDeps,
+  request: ListRequest,
+  start: Position,
+  pace: PagePace,
+  indexes: KeyIndexes | undefined,
+): Promise<OwnedPage> {
+  const { partitions, range, limit, listed } = request;
   const bucket = indexedBucketOf(request);
-  const index = bucket === undefined ? undefined : indexes?.of(bucket);
-  const empty = index && indexScanOf(deps, index, request, indexes).emptyPartitions();
-  const page = await new PartitionWalk(deps, request, pace).pageFrom(start, empty ?? new Set());
-  const passed = page.nextPartition === undefined ? partitions.length : partitions.indexOf(page.nextPartition);
-  if (bucket !== undefined && passed > DENSE_PARTITIONS_MAX) indexes?.forListing(bucket);
+  const index = bucket === undefined || start.boundary !== range.from ? undefined : indexes?.ifReady(bucket);
+  if (index?.fitsIntoPage(range, limit, listed)) {
+    const all = await mergeSources(deps, request, pace, indexes);
+    if (all.next === undefined) return { ...all, entries: all.entries.toSorted((a, b) => a.partition - b.partition) };
+  }
+  const page = await new PartitionWalk(deps, request, pace).pageFrom(start);
+  // Only a walk that finds little in many partitions counts towards an index.
+  if (
+    bucket !== undefined &&
+    page.next === undefined &&
+    partitions.length > FEW_PARTITIONS_MAX &&
+    2 * page.entries.length < limit
+  )
+    indexes?.forListing(bucket);
   return page;
 }
 
@@ -121,7 +143,7 @@ async function mergeSources(
   request: ListRequest,
   pace: PagePace,
   indexes: KeyIndexes | undefined,
-): Promise<OwnedPage> {
+): Promise<ScannedPage> {
   const { limit, order, listed } = request;
   const { index, all } = sourcesOf(deps, request, indexes);
   let sources = all;
@@ -167,15 +189,9 @@ function sourcesOf(deps: CoordinatorDeps, request: ListRequest, indexes: KeyInde
   const bucket = indexedBucketOf(request);
   const index = bucket === undefined ? undefined : indexes?.forListing(bucket);
   if (index === undefined) return { index, all: scansOf(request.partitions) };
-  const scan = indexScanOf(deps, index, request, indexes);
-  return { index, all: [...(scan.partitions.length > 0 ? [scan] : []), ...scansOf(scan.incomplete)] };
-}
-
-/** Completes the index in the background, if it lacks some of the partitions. */
-function indexScanOf(deps: CoordinatorDeps, index: BucketIndex, request: ListRequest, indexes?: KeyIndexes): IndexScan {
   const scan = new IndexScan(deps, index, request);
   if (scan.incomplete.length > 0) indexes?.complete(index);
-  return scan;
+  return { index, all: [...(scan.partitions.length > 0 ? [scan] : []), ...scansOf(scan.incomplete)] };
 }
 
 /** Without the sources that no longer serve any partition. */

@@ -1,4 +1,4 @@
-import { bucketOf, type ObjectKey, objectKey, type Partition } from '../../core/ids.ts';
+import { bucketOf, keyOf, type ObjectKey, objectKey, type Partition } from '../../core/ids.ts';
 import { isPageKey, PAGES_BUCKET } from '../../core/pages/page-keys.ts';
 import type { StoredObject } from '../../platform/contracts/ports.ts';
 import type { CoordinatorDeps } from '../../replication/coordinator/coordinator-deps.ts';
@@ -40,8 +40,8 @@ export class PartitionScan implements KeySource {
     this.damaged = replica.damaged;
     this.failedReadsBefore = replica.damaged.failedReads;
     this.lastKey = order.startOf(range);
-    // The store scans from after a key, but a range includes its lower bound.
-    if (order.isReverse) return;
+    // The store scans from after a key, but a range includes its lower bound. No key is empty.
+    if (order.isReverse || keyOf(range.from) === '') return;
     const first = unlessDamaged(replica, range.from, () => deps.store.readOutline(partition, range.from));
     if (first !== undefined) this.visit(replica, first);
   }

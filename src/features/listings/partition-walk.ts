@@ -20,12 +20,11 @@ export class PartitionWalk {
     this.values = new PageValues(deps, request.listed, pace.endMs);
   }
 
-  /** `empty`: partitions that are known to have no key in the range. Errors: as `scanOwned`. */
-  async pageFrom(start: Position, empty: ReadonlySet<Partition>): Promise<OwnedPage> {
+  /** Errors: as `scanOwned`. */
+  async pageFrom(start: Position): Promise<OwnedPage> {
     const { deps, request, scans } = this;
     const isWitnessed = witnessedIn(request);
     for (const partition of request.partitions) {
-      if (empty.has(partition)) continue;
       const range = rangeIn(partition, request.range, start);
       if (scans.size > 0 && this.mustEnd) return this.pageUntil({ partition, boundary: range.from });
       const scan = new PartitionScan(deps, partition, { ...request, range }, isWitnessed(partition));
@@ -44,11 +43,16 @@ export class PartitionWalk {
     return this.room === 0 || this.pace.isOver;
   }
 
+  /** The store does not stop at the end of the range, so a scan first reads about as many keys as the others had. */
+  private get firstStep(): number {
+    const { limit, partitions } = this.request;
+    const scanned = this.scans.size - 1;
+    return 1 + Math.ceil(SPREAD * (scanned === 0 ? limit / partitions.length : this.values.entries.length / scanned));
+  }
+
   /** Returns the boundary at which the page ends, if that is within the partition. */
   private async addKeysOf(scan: PartitionScan): Promise<ObjectKey | undefined> {
-    const { limit, partitions } = this.request;
-    // The store does not stop at the end of the range, so a step is short at first.
-    for (let step = Math.ceil((SPREAD * limit) / partitions.length); ; step *= 2) {
+    for (let step = this.firstStep; ; step *= 2) {
       scan.verify();
       if (scan.partitions.length === 0) return undefined;
       const { room } = this;

@@ -105,15 +105,14 @@ it('a short page is read from its own partitions, and builds no index', async ()
   expect(cluster.ids.flatMap((id) => cluster.node(id).indexes.of('b') ?? [])).toEqual([]);
 });
 
-it('repeated listings of a few keys skip the partitions without any', async () => {
+it('repeated listings of a few keys scan no partition', async () => {
   const few = numbered(3, 'few');
-  const { cluster, list, inOrder, partitionOf } = await start([...numbered(300), ...few], { conflict: 'refuse' });
+  const { cluster, list, inOrder } = await start([...numbered(300), ...few], { conflict: 'refuse' });
   for (let i = 0; i < INDEX_LIMITS.listingsMin; i++) await list({ prefix: 'few', r: 'all' });
   await cluster.pass(500);
   const scans = cluster.ids.map((id) => vi.spyOn(cluster.store(id), 'scanOutlines'));
   expect(keysIn([await list({ prefix: 'few' })])).toEqual(inOrder(few));
-  const scanned = scans.flatMap(({ mock }) => mock.calls.map(([one]) => one));
-  expect(new Set(scanned)).toEqual(new Set(few.map(partitionOf)));
+  expect(scans.flatMap(({ mock }) => mock.calls)).toEqual([]);
 });
 
 it('asks r owners, so it has the writes that its node has missed', async () => {
@@ -186,13 +185,10 @@ describe('SCAN', () => {
         [5, '*77'],
       ] as const) {
         const all = await replies(cluster, 'COUNT', `${count}`, 'MATCH', pattern);
-        const expected: string[][] = [[]];
-        for (const key of inOrder(keys.filter((one) => one.endsWith(pattern.slice(1))))) {
-          const names = expected.at(-1) ?? [];
-          if (names.length >= count && partitionOf(names.at(-1) ?? '') !== partitionOf(key)) expected.push([key]);
-          else names.push(key);
-        }
-        expect(all.filter(({ length }) => length > 0)).toEqual(expected);
+        expect(all.flat()).toEqual(inOrder(keys.filter((key) => key.endsWith(pattern.slice(1)))));
+        const partitions = all.flatMap((names) => [...new Set(names.map(partitionOf))]);
+        expect(partitions).toEqual([...new Set(partitions)]);
+        expect(all.slice(0, -1).filter(({ length }) => length < count || length > count + 50)).toEqual([]);
       }
       expect(await replies(cluster, 'MATCH', 'k10*')).toEqual([inOrder(keys.filter((key) => key.startsWith('k10')))]);
     },

@@ -2,6 +2,9 @@ import sortedBtree from 'sorted-btree';
 import type { Dot } from '../../../core/causality/dot.ts';
 import { compareKeys, decodedObjectKey, type ObjectKey, type Partition } from '../../../core/ids.ts';
 import type { KeyOrder } from '../../../core/key-order.ts';
+import type { KeyRange } from '../../../core/key-range.ts';
+import { hasContainers, type Listed } from '../list-request.ts';
+import { PAGE_BYTES } from '../page-values.ts';
 import { CheckedPartitions } from './checked-partitions.ts';
 import { IndexSlots, type Slot } from './index-slots.ts';
 
@@ -80,6 +83,17 @@ export class BucketIndex {
   /** The keys beyond the boundary. The iterator is valid only until the index changes. */
   from(boundary: ObjectKey, { isReverse }: KeyOrder): Iterable<Candidate> {
     return isReverse ? this.keys.entriesReversed(boundary, undefined, true) : this.keys.entries(boundary);
+  }
+
+  /** Whether one page with this limit can probably hold all keys of the range. */
+  fitsIntoPage({ from, to }: KeyRange, limit: number, listed: Listed): boolean {
+    let left = hasContainers(listed) ? Math.min(limit, PAGE_BYTES / this.listedBytes) : limit;
+    if (this.size <= left) return true;
+    for (const key of this.keys.keys(from)) {
+      if (compareKeys(key, to) >= 0) break;
+      if (--left < 0) return false;
+    }
+    return true;
   }
 
   notePage(bytes: number, entries: number): void {

@@ -15,7 +15,6 @@ import { partitionIn } from './index-slots.ts';
 
 /** The work of passing a key of the index, in entries. */
 const SKIP_WORK = 1 / 16;
-const CANDIDATES_PER_PARTITION_MAX = 2;
 
 /** Finds the keys of many partitions by their bucket's index, with one read for each candidate that needs one. */
 export class IndexScan implements KeySource {
@@ -109,19 +108,6 @@ export class IndexScan implements KeySource {
     }
     this.next = undefined;
     return work;
-  }
-
-  /** The partitions without a candidate in the range. None if it has so many that few would be left. */
-  emptyPartitions(): ReadonlySet<Partition> {
-    const { range, order } = this.request;
-    const empty = new Set(this.partitions);
-    let left = CANDIDATES_PER_PARTITION_MAX * empty.size;
-    for (const [key, slot] of this.index.from(order.startOf(range), order)) {
-      if (!order.isBefore(key, order.endOf(range))) break;
-      if (left-- === 0) return new Set();
-      empty.delete(partitionIn(slot));
-    }
-    return empty;
   }
 
   /** Returns the work that this took, in entries. */

@@ -3,8 +3,8 @@ import { keyOrder } from '../../../core/key-order.ts';
 import type { KeyRange } from '../../../core/key-range.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { ListKeysRequest } from '../../../replication/coordinator/api.ts';
-import type { CoordinatorDeps } from '../../../replication/coordinator/coordinator-deps.ts';
 import type { MembershipView } from '../../../replication/membership/membership-view.ts';
+import type { ListingDeps } from '../key-search.ts';
 import { FIRST_WITH_PARTITION_ORDER } from '../list-request.ts';
 import { partitionsFrom } from '../partition-groups.ts';
 import { ByKey } from './by-key.ts';
@@ -14,7 +14,7 @@ import type { Traversal } from './traversal.ts';
 
 /** `only`: the partition of all keys in the range, if they share a partition key. Errors: bad-parameter. */
 export function chooseTraversal(
-  deps: CoordinatorDeps,
+  deps: ListingDeps,
   { state }: MembershipView,
   request: ListKeysRequest,
   range: KeyRange,
@@ -34,7 +34,7 @@ export function chooseTraversal(
     throw badParameter('order', '`partition` is available once all nodes have been upgraded');
   const first = Math.max(named?.first ?? 0, possible?.first ?? 0);
   const end = Math.min(named?.end ?? total, possible?.end ?? total);
-  return new ByPartition(deps, range, { first, end }, new PartitionWindow(deps, request));
+  return new ByPartition(deps, range, { first, end }, new PartitionWindow(deps, request, range));
 }
 
 function namedSpan({ partition: first, partitionCount }: ListKeysRequest, total: number): PartitionSpan | undefined {

@@ -1,8 +1,11 @@
+import type { KeyRange } from '../../../core/key-range.ts';
 import { sum } from '../../../core/lists.ts';
 import { tryStore } from '../../../platform/contracts/errors.ts';
 import type { ListKeysRequest } from '../../../replication/coordinator/api.ts';
-import { type CoordinatorDeps, requireView } from '../../../replication/coordinator/coordinator-deps.ts';
+import { requireView } from '../../../replication/coordinator/coordinator-deps.ts';
+import type { ListingDeps } from '../key-search.ts';
 import { SPREAD } from '../key-source.ts';
+import { listedFor } from '../list-request.ts';
 import { PAGE_BYTES } from '../page-values.ts';
 
 /** The most partitions in one request to an owner. */
@@ -20,8 +23,10 @@ export class PartitionWindow {
   /** How many values a page can have. */
   private readonly valuesMax: number;
 
-  constructor(deps: CoordinatorDeps, { bucket, values }: Pick<ListKeysRequest, 'bucket' | 'values'>) {
-    const sampled = requireView(deps).partitionsOf(deps.self).slice(0, SAMPLED_PARTITIONS);
+  constructor(deps: ListingDeps, { bucket, limit, values }: ListKeysRequest, range: KeyRange) {
+    // The counts say little about a narrow range.
+    const isAll = deps.indexes.ifReady(bucket)?.fitsIntoPage(range, limit, listedFor(values)) === true;
+    const sampled = isAll ? [] : requireView(deps).partitionsOf(deps.self).slice(0, SAMPLED_PARTITIONS);
     const counts = sampled.flatMap((partition) => tryStore(() => deps.store.counts.of(partition, bucket)) ?? []);
     const [keys, bytes] = [sum(counts.map((one) => one.keys)), sum(counts.map((one) => one.bytes))];
     this.keysPerPartition = keys > 0 ? keys / counts.length : 0;

@@ -85,7 +85,7 @@ export async function countKeys(space: KeySpace): Promise<number> {
   );
   // Keys in a bucket that is not linearizable are an error, which the listing reports.
   const isUsable = keys === 0 || buckets.isLinearizable(bucket);
-  if (!isUsable || uncounted.length > api.cluster().partitions / 2) return countListed(space, {});
+  if (!isUsable || uncounted.length > api.partitionCount() / 2) return countListed(space, {});
   let count = keys;
   for (let at = 0; at < uncounted.length; at += LISTINGS_AT_ONCE) {
     const some = uncounted.slice(at, at + LISTINGS_AT_ONCE);
@@ -126,7 +126,7 @@ export async function keys(space: KeySpace, [text = '']: readonly string[]): Pro
 
 export async function randomKey(space: KeySpace): Promise<Reply> {
   const { random } = space.service.options;
-  const { partitions } = space.service.api.cluster();
+  const partitions = space.service.api.partitionCount();
   const first = Math.floor(random.next() * partitions);
   for (const partition of [first, undefined]) {
     const { entries } = await page(space, { pattern: glob('*'), ...(partition === undefined ? {} : { partition }) });

@@ -9,7 +9,7 @@ const PARTITION_TOO_LARGE = 'ERR a partition has too many keys for one reply: na
 const COUNT = 10;
 /** Fraction of the request timeout after which `SCAN` returns early. */
 const SCAN_SHARE = 0.25;
-/** The first page has so many keys beyond `COUNT`, so that it mostly has the end of a small partition too. */
+/** A page has so many keys beyond `COUNT`, so that its whole partitions are mostly enough. A reply may have them all. */
 const SPARE_KEYS = 16;
 /** While too few keys match, each page is this many times as long as the last. */
 const GROWTH = 8;
@@ -21,7 +21,7 @@ const GROWTH = 8;
 export async function scan(space: KeySpace, [text = '', ...args]: readonly string[]): Promise<Reply> {
   const { clock, limits } = space.service.options;
   const { pattern, count, type } = scanOptions(args);
-  const { partitions } = space.service.api.cluster();
+  const partitions = space.service.api.partitionCount();
   if (!/^\d{1,19}$/.test(text)) throw new CommandError('ERR invalid cursor');
   const first = Number(text);
   if (first >= partitions) return ['0', []];
@@ -36,14 +36,15 @@ export async function scan(space: KeySpace, [text = '', ...args]: readonly strin
     const { entries, cursor: next, nextPartition = end } = await page(space, { pattern, type, ...where });
     const isAll = first === 0 && cursor === undefined && next === undefined;
     for (const entry of entries) {
-      if (reply.moveTo(entry.partition ?? first) && reply.size >= count && !isAll) return reply.wholePartitions();
+      if (reply.moveTo(entry.partition ?? first) && reply.size >= count + SPARE_KEYS && !isAll)
+        return reply.wholePartitions();
       const name = matchingName(entry, pattern, type);
       if (name !== undefined && !reply.add(name)) return reply.wholePartitions();
     }
     const isEnough = reply.size >= count || clock.monotonicMs() >= endMs;
     const hasMoved = reply.moveTo(nextPartition);
     if (nextPartition === partitions) return ['0', reply.names];
-    if (next === undefined || (hasMoved && isEnough)) return reply.wholePartitions();
+    if (next === undefined || reply.wholeCount >= count || (hasMoved && isEnough)) return reply.wholePartitions();
     if (isEnough) end = nextPartition + 1;
     limit = isEnough ? PAGE_KEYS : Math.min(PAGE_KEYS, GROWTH * limit);
     cursor = next;
@@ -53,7 +54,8 @@ export async function scan(space: KeySpace, [text = '', ...args]: readonly strin
 /** The names of some whole partitions, followed by those of the one that is being listed. */
 class ScanReply {
   readonly names: string[] = [];
-  private wholeCount = 0;
+  /** How many of them are of whole partitions. */
+  wholeCount = 0;
 
   constructor(
     private partition: number,
