@@ -142,7 +142,9 @@ class ListedPage {
       found === undefined
         ? listedEntry(this.deps, this.view, entry)
         : { key: keyOf(entry.key), ...(values && { found }) };
-    this.entries.push(order === 'partition' ? { ...listed, partition: this.deps.partitionOf(entry.key) } : listed);
+    // A copy by spreading took 7 % of a scan.
+    if (order === 'partition') Object.assign(listed, { partition: this.deps.partitionOf(entry.key) });
+    this.entries.push(listed);
   }
 
   /** Reads nothing after the deadline, or after a failure unless the quorum is required. */
