@@ -3,7 +3,6 @@ import type { Mutation } from './mutation.ts';
 const RULE = 'index-has-all-keys';
 const DRAWN = { rule: RULE, checkers: ['listings'], features: ['keys', 'listings'], seedsMax: 60 } as const;
 const TESTED = { rule: RULE, test: 'test/integration/listings/indexed-listings.test.ts' } as const;
-const WITNESSED = { ...DRAWN, rule: 'witnesses-match', checkers: ['resurrection'] } as const;
 
 export const INDEX_MUTATIONS: readonly Mutation[] = [
   {
@@ -39,7 +38,10 @@ export const INDEX_MUTATIONS: readonly Mutation[] = [
     file: 'features/listings/witness.js',
     find: 'sameDot(a, b)',
     replace: 'true',
-    ...WITNESSED,
+    rule: 'witnesses-match',
+    checkers: ['resurrection'],
+    seedsMax: 1,
+    scenario: 'a node lists values that were replaced while it was cut off, and a witness has the new ones',
   },
   {
     name: 'an index keeps the dot of a replaced value',
@@ -54,6 +56,7 @@ export const INDEX_MUTATIONS: readonly Mutation[] = [
     file: 'features/listings/traversal/by-partition.js',
     find: 'next: cut ?? this.startOf(end)',
     replace: 'next: this.startOf(end)',
-    ...DRAWN,
+    rule: RULE,
+    test: 'test/integration/listings/partition-order.test.ts',
   },
 ];

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { times } from '../../support/times.ts';
 import { latencyOverAllSeeds } from '../checkers/latency.ts';
+import { LISTING_SCENARIOS } from '../scenarios/listing-scenarios.ts';
 import { RACE_SCENARIOS } from '../scenarios/race-scenarios.ts';
 import { RETRY_SCENARIOS } from '../scenarios/retry-scenarios.ts';
 import { poolOfSuite, QUICK_SEEDS, RUN_OPTIONS, seeds, testSeeds } from '../seed-tests.ts';
@@ -20,7 +21,7 @@ describe('seeds that concentrate on races, on a bad node, on rollbacks, or on la
     expect(latencyOverAllSeeds(tally)).toEqual([]);
   });
 
-  it.each([...RACE_SCENARIOS, ...RETRY_SCENARIOS])('%s', RUN_OPTIONS, async (_, plan) => {
+  it.each([...RACE_SCENARIOS, ...RETRY_SCENARIOS, ...LISTING_SCENARIOS])('%s', RUN_OPTIONS, async (_, plan) => {
     expect(await pool.run({ seed: plan.seed, plan, twice: false })).toMatchObject({ violations: [] });
   });
 });

@@ -5,6 +5,7 @@ import { DATA_TYPE_SCENARIOS } from './data-type-scenarios.ts';
 import { EXCHANGE_SCENARIOS } from './exchange-scenarios.ts';
 import { HINT_SCENARIOS } from './hint-scenarios.ts';
 import { HOST_SCENARIOS } from './host-scenarios.ts';
+import { LISTING_SCENARIOS } from './listing-scenarios.ts';
 import { RACE_SCENARIOS } from './race-scenarios.ts';
 import { OWNERSHIP_SCENARIOS, REPAIR_SCENARIOS } from './repair-scenarios.ts';
 import { RETRY_SCENARIOS } from './retry-scenarios.ts';
@@ -220,6 +221,7 @@ const SCENARIOS: ReadonlyMap<string, Plan> = new Map([
   ],
   ...HINT_SCENARIOS,
   ...HOST_SCENARIOS,
+  ...LISTING_SCENARIOS,
   ...EXCHANGE_SCENARIOS,
   ...REPAIR_SCENARIOS,
   ...OWNERSHIP_SCENARIOS,

@@ -42,6 +42,9 @@ type Opened = (
 /** The numbers of the reads that listings stand for. */
 const FIRST_READ = 2_000_000;
 
+/** What an operation with the level `quorum` lists. Others draw that. */
+const ALL_VALUES = { bounds: {}, limit: 60, reverse: false, order: 'key', values: true, r: 'quorum' } as const;
+
 export class Listings {
   readonly all: Listing[] = [];
   private readId = FIRST_READ;
@@ -57,7 +60,8 @@ export class Listings {
 
   async run(operation: Operation): Promise<void> {
     const { spells = [] } = this.simulation.plan;
-    const { bounds, limit, reverse, order, values, r } = this.draw(operation.id);
+    const { bounds, limit, reverse, order, values, r } =
+      operation.level === 'quorum' ? ALL_VALUES : this.draw(operation.id);
     const beganMs = this.simulation.world.nowMs;
     const listing: Listing = {
       operation,
@@ -147,7 +151,7 @@ export class Listings {
     const { history, world } = this.simulation;
     const object = objectKey(this.bucket, key);
     history.begin({
-      operation: { ...operation, id: this.readId++, kind: 'get', key: keyNumberOf(key), sloppy: false },
+      operation: { ...operation, id: this.readId++, kind: 'get', key: keyNumberOf(key), level: 'one', sloppy: false },
       key: object,
       node: machine.id,
       life: machine.lifeNumber,
