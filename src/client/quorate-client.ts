@@ -512,6 +512,8 @@ export class QuorateClient extends ClusterAdmin {
   }
 
   private scanUntil(signal: AbortSignal | undefined, bucket: string, options: ScanOptions) {
+    if (listedPartitionKey(bucket, options) !== undefined)
+      return allPages((page) => this.list(bucket, page), { ...options, signal, partial: true });
     return scan(
       (position) => this.pageOf(bucket, { ...options, signal, ...position }),
       () => this.partitionsToScan(bucket, options),

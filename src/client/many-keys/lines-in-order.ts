@@ -15,7 +15,7 @@ const CHUNK_BYTES = 256 * 1024;
  * The more partitions there are, and the longer the lines, the smaller the pages. A page that exceeds the memory limit
  * is dropped, and fetched again when its first line is the next one.
  *
- * `partitions`: as in `scan`.
+ * `partitions`: how many can have keys of the listing, which is all or one.
  */
 export async function* linesInOrder(
   list: (position: ScanPosition) => Promise<ListedLines>,

@@ -23,7 +23,7 @@ export const PAGES_MAX = 8;
  * Yields all pages of a bucket in no particular order, but the keys of each partition are ordered. The nodes fill each
  * page with one partition after another. After the first page, several spans of partitions are listed in parallel.
  *
- * `partitions`: how many can have keys of the listing, which is all or one.
+ * `partitions`: their number in the cluster.
  */
 export async function* scan<Page extends ScannedPage>(
   list: (position: ScanPosition) => Promise<Page>,
@@ -66,7 +66,6 @@ export async function* scan<Page extends ScannedPage>(
 
 /** Divides the partitions from `first` on into equal spans. Those beyond the cursor begin at their first key. */
 function spansAfter(cursor: string, first: number, partitions: number): ScanPosition[] {
-  if (partitions === 1) return [{ order: 'partition', cursor }];
   const count = Math.min(PAGES_MAX, partitions - first);
   const startOf = (span: number): number => first + Math.floor((span * (partitions - first)) / count);
   return Array.from({ length: count }, (_, span) => {
