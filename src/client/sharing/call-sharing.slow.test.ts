@@ -127,7 +127,7 @@ describe('the calls of one tick', () => {
     ['calls with `degrade`', (c) => ['x', 'y'].map((key) => c.get('b', key, { degrade: true })), ['GET', 'GET']],
     ['a write with a signal', (c) => [put(c), c.delete('b', 'y', new AbortController())], ['DELETE', 'PUT']],
     ['a Blob', (c) => [put(c), c.put('b', 'y', new Blob(['v']))], ['PUT', 'PUT']],
-    ['values over 128 KiB in all', (c) => ['x', 'y'].map((key) => c.put('b', key, 'v'.repeat(66_000))), ['PUT', 'PUT']],
+    ['values over 32 KiB', (c) => ['x', 'y'].map((key) => c.put('b', key, 'v'.repeat(33_000))), ['PUT', 'PUT']],
     [
       'writes that would end before their node does',
       (c) => [put(c), c.delete('b', 'y')],
@@ -150,6 +150,12 @@ describe('the calls of one tick', () => {
     const large = () => client.put('b', 'large', 'v'.repeat(200_000));
     await Promise.all([put(client), large(), put(client), client.delete('b', 'y'), client.delete('b', 'y')]);
     expect(sent()).toEqual(['PUT', 'shared', 'shared']);
+  });
+
+  it('share requests of up to 128 KiB', async () => {
+    const { client, sent } = await start();
+    await Promise.all(keys(5).map((key) => client.put('b', key, 'v'.repeat(30_000))));
+    expect(sent()).toEqual(['PUT', 'shared']);
   });
 
   it('stay within the limit of the body, however long their keys and metadata are', async () => {

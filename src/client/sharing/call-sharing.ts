@@ -21,6 +21,8 @@ import { ALONE, type SharedCall, SharedRequest, type SharedRequestDeps, type Ver
 
 /** More than the names of an item's fields take, with its options of a fixed size. */
 const ITEM_BYTES = 256;
+/** Larger values gain nothing from sharing, and would be copied more often. */
+const CALL_BYTES_MAX = 32 * 1024;
 /** The weight of one result in the moving average of their sizes. */
 const MEAN_WEIGHT = 1 / 16;
 
@@ -34,7 +36,7 @@ interface Companions {
 
 export class CallSharing {
   private readonly companions = new Map<string, Companions>();
-  /** Stands for the unknown size of a get. Large values gain nothing from sharing, and would be copied more often. */
+  /** Stands for the unknown size of a get. */
   private meanValueBytes = 0;
 
   constructor(
@@ -82,7 +84,7 @@ export class CallSharing {
   }
 
   private add(bucket: string, kind: string, options: SentBatchOptions, call: SharedCall): Promise<Verdict> {
-    if (call.bytes > SHARED_BYTES_MAX) return Promise.resolve(ALONE);
+    if (call.bytes > CALL_BYTES_MAX) return Promise.resolve(ALONE);
     const { key } = call.item;
     const name = `${kind} ${options.sloppy} ${options.timeoutMs} ${this.nodeOf(bucket, key)} ${bucket}`;
     const { counts, open } = memoized(this.companions, name, noCompanions);
