@@ -27,8 +27,8 @@ const macFor = (bucket: string, body: Uint8Array, macOf: TokenMac): Buffer =>
   Buffer.from(macOf(objectKey(bucket, ''), body), 'latin1');
 
 /**
- * The kinds of listing cursors, which hold the boundary before the next page. In the order of partitions, two bytes with
- * the partition come first. Context tokens have other kinds.
+ * The kinds of listing cursors, which hold the boundary before the next page. In the order of partitions, the partition
+ * (16 bits) and the keys per partition (a float of 32 bits) come first. Context tokens have other kinds.
  */
 const LISTINGS = {
   ascending: { kind: 0x43, parameters: 'reverse=false and order=key' },
@@ -43,19 +43,26 @@ function kindOf({ order, reverse }: Listing): number {
   return reverse ? LISTINGS.descending.kind : LISTINGS.ascending.kind;
 }
 
-export function sealListCursor(listing: Listing, { partition, boundary }: Position, macOf: TokenMac): string {
-  const head = Buffer.of(kindOf(listing), ...(partition === undefined ? [] : [partition >> 8, partition & 0xff]));
+const PARTITION_HEAD_BYTES = 7;
+
+export function sealListCursor(listing: Listing, position: Position, macOf: TokenMac): string {
+  const { partition, boundary, keysPerPartition = 0 } = position;
+  const head = Buffer.alloc(partition === undefined ? 1 : PARTITION_HEAD_BYTES, kindOf(listing));
+  if (partition !== undefined) head.writeFloatBE(keysPerPartition, head.writeUInt16BE(partition, 1));
   return seal(listing.bucket, Buffer.concat([head, Buffer.from(boundary)]), macOf);
+}
+
+function positionIn(body: Buffer, { order }: Listing): Position {
+  if (order !== 'partition') return { boundary: decodedObjectKey(body.toString('utf8', 1)) };
+  const boundary = decodedObjectKey(body.toString('utf8', PARTITION_HEAD_BYTES));
+  return { partition: partitionAt(body.readUInt16BE(1)), keysPerPartition: body.readFloatBE(3), boundary };
 }
 
 /** Errors: bad-parameter. */
 export function openListCursor(listing: Listing, cursor: string, macOf: TokenMac): Position {
   const { bucket } = listing;
   const body = unseal(bucket, cursor, kindOf(listing), macOf);
-  if (body !== undefined) {
-    const partition = listing.order === 'partition' ? partitionAt(body.readUInt16BE(1)) : undefined;
-    return { partition, boundary: decodedObjectKey(body.toString('utf8', partition === undefined ? 1 : 3)) };
-  }
+  if (body !== undefined) return positionIn(body, listing);
   const other = Object.values(LISTINGS).find(({ kind }) => unseal(bucket, cursor, kind, macOf) !== undefined);
   const detail = other
     ? `the cursor continues a listing with ${other.parameters}: expected the same order on every page`

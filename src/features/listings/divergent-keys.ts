@@ -31,7 +31,7 @@ export interface Compared {
 }
 
 /** `merged` has one copy of each key. A key beyond the end of a reported page counts as divergent. */
-export function compareCopies(
+export function findDivergent(
   merged: readonly ListedKey[],
   { tallies, reported, clocks }: Replies,
   partitionOf: (key: ObjectKey) => Partition,

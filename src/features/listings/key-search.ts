@@ -10,7 +10,7 @@ import type { OwnerQueries } from '../../replication/coordinator/queries/owner-q
 import { requireQuorum } from '../../replication/coordinator/routing/request-plan.ts';
 import type { MembershipView } from '../../replication/membership/membership-view.ts';
 import { ClockExchange, type LocalPartitions, type ReportedPage } from './clock-exchange.ts';
-import { compareCopies } from './divergent-keys.ts';
+import { findDivergent } from './divergent-keys.ts';
 import type { KeyIndexes } from './index/key-indexes.ts';
 import { isSmallPage, type ListRequest, listedFor, type OwnedPage, type Position } from './list-request.ts';
 import { GroupTally, type ListingQuorum } from './listing-quorum.ts';
@@ -83,12 +83,23 @@ export class KeySearch {
   async firstPage(start: Position, limit: number): Promise<Found> {
     const found = await this.findPage(start, limit);
     if (found !== undefined) return found;
-    // A client that lists the partitions one by one would stop at an error, and miss the keys of all the others.
-    const { partition, order } = this.request;
-    const isInTurn = order === 'partition' || this.traversal.partitionCount === 1;
-    if (partition === undefined && (!isInTurn || this.partitionKey !== undefined)) throw this.noReplyError();
-    const skipped = this.traversal.roundFrom(start, limit).merge([]);
-    return { ...skipped, isComplete: false, isDegraded: false, divergent: new Map() };
+    const round = this.traversal.roundFrom(start, limit);
+    if (!this.maySkip(round)) throw this.noReplyError();
+    return { ...round.merge([]), isComplete: false, isDegraded: false, divergent: new Map() };
+  }
+
+  /**
+   * A client that lists the partitions in turn would stop at an error, and miss the keys of all the others. But if this
+   * node is among the silent owners of several, the next ones would fare no better.
+   */
+  private maySkip({ partitions }: Round): boolean {
+    const { deps, request } = this;
+    const isNamed = request.partition !== undefined;
+    if (!isNamed && this.partitionKey !== undefined) return false;
+    const view = requireView(deps);
+    if (view.state.ownership.length === 1 || (isNamed && partitions?.length === 1)) return true;
+    const own = new Set(view.partitionsOf(deps.self));
+    return partitions !== undefined && !partitions.some((partition) => own.has(partition));
   }
 
   /** Undefined if no owner responds. */
@@ -101,13 +112,13 @@ export class KeySearch {
     const round = this.traversal.roundFrom(start, limit);
     const way = this.wayFor(round, limit);
     const found = await this.askOwners(round, limit, way);
-    if (found === undefined || this.isLate) return found;
-    if (!found.isComplete && found.entries.some(({ dot }) => dot !== undefined)) {
+    if (found === undefined) return undefined;
+    if (!found.isComplete && hasDots(found)) {
       // Only a witness is left of some partition, so a read of its keys would miss the quorum too.
       this.mayAskWitnesses = false;
       return (await this.findPage(start, limit)) ?? found;
     }
-    if (found.divergent.size <= way.divergentMax) return found;
+    if (found.divergent.size <= way.divergentMax || this.isLate) return found;
     const second = await this.findPage(start, limit);
     return second?.isComplete === true && !second.isDegraded ? second : found;
   }
@@ -146,7 +157,7 @@ export class KeySearch {
     const pages = [...this.clocks.withoutOutdated(reported, shared), ...(own === undefined ? [] : [own])];
     if (pages.length === 0) return undefined;
     const page = round.merge(pages);
-    const compared = compareCopies(page.entries, { tallies, reported, clocks: local.clocks }, deps.partitionOf);
+    const compared = findDivergent(page.entries, { tallies, reported, clocks: local.clocks }, deps.partitionOf);
     for (const { partition, tally } of compared.divergent) this.differing.set(partition, tally);
     const divergent = new Map(compared.divergent.map(({ key, tally }) => [key, tally.readLevel]));
     if (this.request.explain === true)
@@ -200,12 +211,21 @@ export class KeySearch {
         if (tallies.every(({ isComplete, owners }) => isComplete || owners.length === 0)) onComplete();
       },
     });
-    await Promise.race([asking, complete]);
-    if (this.quorum.kind === 'required') await asking;
-    else await this.waitForLiveOwners(tallies, asking);
+    if (this.quorum.kind === 'required') await this.waitForQuorum(pages, asking);
+    else {
+      await Promise.race([asking, complete]);
+      await this.waitForLiveOwners(tallies, asking);
+    }
     // No further owner is asked, and later replies are ignored.
     for (const tally of tallies) tally.missing = 0;
     return pages;
+  }
+
+  /** If witnesses have replied but others hang, the last part of the time is left to ask the witnesses for values. */
+  private async waitForQuorum(pages: readonly OwnedPage[], asking: Promise<void>): Promise<void> {
+    const untilLateMs = this.leftMs - RESERVED_SHARE * this.request.timeoutMs;
+    const isLate = this.mayAskWitnesses && untilLateMs > 0 && !(await endsWithin(this.deps.clock, untilLateMs, asking));
+    if (!isLate || !pages.some(hasDots)) await asking;
   }
 
   /**
@@ -263,6 +283,8 @@ export class KeySearch {
     return new StoreError(code, `no owner of ${of} has responded`, { retryable: true });
   }
 }
+
+const hasDots = ({ entries }: Pick<OwnedPage, 'entries'>): boolean => entries.some(({ dot }) => dot !== undefined);
 
 /** Owners get this fraction of the remaining time to send their clocks, up to the maximum. */
 const CLOCKS_TIME_DIVISOR = 4;

@@ -35,6 +35,8 @@ export interface Position {
   /** Set if it lists one partition after another. The boundary is then within this one. */
   readonly partition?: Partition | undefined;
   readonly boundary: ObjectKey;
+  /** In a cursor, with `partition`: how many keys of the range the last partitions had on average. */
+  readonly keysPerPartition?: number;
 }
 
 export interface PositionInPartition extends Position {

@@ -50,7 +50,7 @@ export async function listKeys(
   const next = last === undefined ? page.next : traversal.after(objectKey(bucket, last.key));
   return {
     entries: page.entries.slice(0, limit),
-    cursor: next && sealListCursor(request, next, macOf),
+    cursor: next && sealListCursor(request, traversal.forCursor(next), macOf),
     ...(next?.partition !== undefined && { nextPartition: next.partition }),
     isComplete: page.isComplete,
     ...(page.isDegraded && { isDegraded: true }),

@@ -146,6 +146,26 @@ it('goes on after partitions without any owner, and says that keys are missing',
   expect([keysIn(all), all.some(({ isComplete }) => !isComplete)]).toEqual([left, true]);
 });
 
+it('fails if not even its own node responds, instead of skipping a whole bucket', async () => {
+  const { cluster, list, partitionOf } = await start(['k']);
+  await Promise.all([cluster.stop('n2'), cluster.stop('n3')]);
+  for (let at = 0; at < PARTITIONS; at++)
+    cluster.node('n1').replicas.of(partition(at)).damaged.note(objectKey('b', 'x'));
+  for (const span of [{}, { partition: 0, partitionCount: PARTITIONS }])
+    expect(await errorOf(list(span))).toMatchObject({ code: 'quorum-impossible' });
+  expect(await list({ partition: partitionOf('k') })).toMatchObject({ entries: [], isComplete: false });
+});
+
+it('a narrow range of a large bucket waits for a hanging owner only twice', async () => {
+  const few = numbered(5, 'few');
+  const { cluster, list } = await start([...numbered(1500), ...few]);
+  cluster.pause('n3');
+  const narrow = { prefix: 'few', limit: 20, r: 'all' } as const;
+  const first = await list(narrow);
+  const second = await list({ ...narrow, cursor: first.cursor });
+  expect(second.nextPartition ?? PARTITIONS).toBeGreaterThan(20);
+});
+
 it('rejects what it cannot list, and names the parameter', async () => {
   const { list } = await start(numbered(5));
   const [byKey, byPartition] = [await list({ order: 'key', limit: 1 }), await list({ limit: 1 })];

@@ -121,6 +121,16 @@ it('an incomplete page has the values of an owner that was first asked as a witn
   expect(await list('n1')).toEqual({ ...whole(), isComplete: false });
 });
 
+it.each([
+  [['n2', 'n4'], undefined],
+  [['n4'], 'all'],
+] as const)('an incomplete page has all keys of the live owners, while %j hang (r=%s)', async (hanging, r) => {
+  const cluster = clusterOf(5);
+  const { list } = await start(cluster);
+  for (const id of hanging) cluster.pause(id);
+  expect(await list('n1', { r })).toEqual({ ...whole(), isComplete: false });
+});
+
 it('no node is asked to be a witness while one runs the previous release', async () => {
   const cluster = clusterOf(3);
   cluster.versions.set('n3', { ...OWN_VERSIONS, latest: PROTOCOL_VERSION_MIN });

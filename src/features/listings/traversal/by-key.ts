@@ -38,6 +38,10 @@ export class ByKey implements Traversal {
     };
   }
 
+  forCursor(position: Position): Position {
+    return position;
+  }
+
   after(key: ObjectKey): Position {
     return { boundary: this.order.after(key) };
   }

@@ -42,6 +42,7 @@ export class ByPartition implements Traversal {
 
   startAt(position: Position | undefined): Position | undefined {
     const { first, end } = this.span;
+    if (position?.keysPerPartition !== undefined) this.window.keysPerPartition = position.keysPerPartition;
     if (position?.partition === undefined || position.partition < first) return this.startOf(first);
     return position.partition < end ? position : undefined;
   }
@@ -53,6 +54,11 @@ export class ByPartition implements Traversal {
     const partitions = partitionsFrom(partition, Math.min(window.sizeFor(limit), this.span.end - partition));
     if (!this.deps.hasFormat(FIRST_WITH_PARTITION_ORDER)) return this.roundInUpgrade(start, partitions, limit);
     return this.roundOf(start, partitions, limit, (own) => inPartitionOrder(own, range, start, limit));
+  }
+
+  /** Beside an owner that hangs, a request has only one round. So each would have a window as small as the first. */
+  forCursor(position: Position): Position {
+    return { ...position, keysPerPartition: this.window.keysPerPartition };
   }
 
   after(key: ObjectKey): PositionInPartition {

@@ -19,7 +19,7 @@ const SAMPLED_PARTITIONS = 8;
  */
 export class PartitionWindow {
   /** At first from this node's counts of the whole bucket, and then from the rounds. */
-  private keysPerPartition: number;
+  keysPerPartition: number;
   /** How many values a page can have. */
   private readonly valuesMax: number;
 

@@ -8,6 +8,8 @@ export interface Traversal {
   startAt(position: Position | undefined): Position | undefined;
   roundFrom(position: Position, limit: number): Round;
   after(key: ObjectKey): Position;
+  /** Adds what the next request should know. */
+  forCursor(position: Position): Position;
   /** How many partitions the rounds so far have asked for. */
   readonly partitionCount: number;
 }
