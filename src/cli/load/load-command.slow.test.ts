@@ -78,7 +78,7 @@ describe('quorate load', () => {
     );
     expect([code, stderr]).toEqual([
       0,
-      'quorate: line 1 is delayed: Quorum not met: later (quorum-not-met), outcome unknown. Check the nodes with `quorate status`\n',
+      'quorate: line 1 is delayed: Write quorum not met: later (quorum-not-met), outcome unknown. Check the nodes with `quorate status`\n',
     ]);
   });
 
