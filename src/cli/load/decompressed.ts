@@ -8,13 +8,14 @@ const GZIP_MAGIC = Buffer.of(0x1f, 0x8b);
 const CHUNK_BYTES = 1024 * 1024;
 const TAR_HEADER_BYTES = 512;
 const TAR_NAME_BYTES = 100;
-/** Media types. Others are not refused, since a table that begins with `BMI` has the signature of a bitmap. */
-const PACKED = /zip|tar$|archive|compress|xz|zstd|lz4|document|excel/;
+/** The media types of files that hold data in a form of their own. Others may be mistaken for text in UTF-16. */
+const PACKED = /zip|tar$|archive|compress|xz|zstd|lz4|document|excel|sqlite|parquet/;
+const NAMES: Readonly<Record<string, string>> = { sqlite: 'an SQLite database', parquet: 'a Parquet file' };
 
 type Chunks = AsyncGenerator<Buffer, void>;
 
 /**
- * The content of a file, which may be gzip. Errors: FatalError (2) for an archive or another compression; an Error if
+ * The content of a file, which may be gzip. Errors: FatalError (2) for an archive, a database or another compression; an Error if
  * its gzip data is invalid; those of `file`.
  */
 export async function* decompressed(file: Chunks): Chunks {
@@ -33,17 +34,23 @@ export async function* decompressed(file: Chunks): Chunks {
 
 /** Its header would otherwise be stored as a part of a table. */
 async function rejectArchive(beginning: Buffer): Promise<void> {
+  const header = beginning.subarray(0, TAR_HEADER_BYTES);
+  // Several signatures are plain words, such as `MSCF` and `ustar`.
+  if (!header.some(isBinary)) return;
   // An ES module, which Node.js before 20.19 cannot require: see `requirePackages` in the build.
   const { fileTypeFromBuffer } = await import('file-type');
-  const header = beginning.subarray(0, TAR_HEADER_BYTES);
   // A tar archive begins with the name of a file, which can look like the signature of another type.
   const unnamed = Buffer.concat([Buffer.alloc(TAR_NAME_BYTES, 'x'), header.subarray(TAR_NAME_BYTES)]);
   const types = await Promise.all([header, unnamed].map((bytes) => fileTypeFromBuffer(bytes)));
   const type = types.find((one) => one !== undefined && PACKED.test(one.mime));
   if (type === undefined) return;
+  const found = NAMES[type.ext] ?? `a .${type.ext} file`;
   const advice = 'extract the data as CSV or JSON, and load that';
-  throw new FatalError(`expected a dump, a table or JSON, but found a .${type.ext} file: ${advice}`, EXIT.usage);
+  throw new FatalError(`expected a dump, a table or JSON, but found ${found}: ${advice}`, EXIT.usage);
 }
+
+/** A control character that is no white space. */
+const isBinary = (byte: number): boolean => byte < 0x09 || (byte > 0x0d && byte < 0x20);
 
 async function beginningOf(file: Chunks, isEnough: (beginning: Buffer) => boolean): Promise<Buffer> {
   let beginning = Buffer.alloc(0);

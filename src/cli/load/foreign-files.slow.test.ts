@@ -47,7 +47,7 @@ describe('gzip', () => {
 describe('an archive', () => {
   const tar = (format: string, name = 'rows.csv') =>
     execFileSync('tar', ['-cf', '-', `--format=${format}`, `--transform=s/.*/${name}/`, 'package.json']);
-  const beginningWith = (hex: string) => Buffer.concat([Buffer.from(hex, 'hex'), Buffer.from(',id\nx,a\n')]);
+  const beginningWith = (hex: string) => Buffer.concat([Buffer.from(hex, 'hex'), Buffer.from('\0,id\nx,a\n')]);
 
   it.each([
     ['tar', tar('ustar')],
@@ -68,12 +68,25 @@ describe('an archive', () => {
     expect(await load(file, 'id')).toEqual({ code: 2, stderr, stored: {} });
   });
 
-  it.each([`${'id,name\na,'.padEnd(256, 'x')}mustard${'x'.repeat(300)}\n`, 'PK,id\n1,a\n', 'BMI,id\n1,a\n'])(
-    'is not seen in a table that resembles one (%#)',
-    async (file) => {
-      expect(await load(file, 'id')).toEqual({ code: 0, stderr: '', stored: { a: expect.any(String) } });
-    },
-  );
+  it.each([
+    ['an SQLite database', Buffer.concat([Buffer.from('SQLite format 3\0'), Buffer.alloc(600, 1)])],
+    ['a Parquet file', beginningWith('5041523115041510')],
+  ])('is named if it is %s', async (name, file) => {
+    expect(await load(file, 'id')).toEqual({ code: 2, stderr: expect.stringContaining(`found ${name}:`), stored: {} });
+  });
+
+  it.each([
+    `${'id,name\na,'.padEnd(255, 'x')}ajustar el precio${'x'.repeat(300)}\n`,
+    'MSCF,id\n1,a\n',
+    'LZIP,id\n1,a\n',
+    'BZh,id\n1,a\n',
+    'PAR1,id\n1,a\n',
+    `${'id,name\na,'.padEnd(256, 'x')}mustard${'x'.repeat(300)}\n`,
+    'PK,id\n1,a\n',
+    'BMI,id\n1,a\n',
+  ])('is not seen in a table that resembles one (%#)', async (file) => {
+    expect(await load(file, 'id')).toEqual({ code: 0, stderr: '', stored: { a: expect.any(String) } });
+  });
 });
 
 describe('a comment', () => {

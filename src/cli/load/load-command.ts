@@ -45,12 +45,12 @@ export async function load(bucket: string, file: string | undefined, options: Lo
   const zone = options.zone === undefined ? undefined : zoneNamed(options.zone);
   const source = file === undefined ? { chunks: process.stdin, bytes: undefined } : open(file);
   const client = await bulkClientOf(url, { batch: true });
-  await client.cluster();
+  const { n } = await client.cluster();
   const writer = await KeyWriter.of(client, bucket, { r, w, ifAbsent });
   const status = new LiveLines({ isDelayed: true });
   try {
     const show = (text: string): void => status.show([`loading ${bucket}: ${text}`]);
-    await loadAll(source, new TargetBucket(client, bucket), writer, { ...options, zone }, show, status.isTerminal);
+    await loadAll(source, new TargetBucket(client, bucket, n), writer, { ...options, zone }, show, status.isTerminal);
   } finally {
     await writer.close();
     status.show([]);
@@ -118,6 +118,7 @@ async function loadAll(
   }
   await writeTaken();
   await writer.end();
+  await target.finish();
 }
 
 function open(file: string): Source {

@@ -55,6 +55,18 @@ it.each([
   expect(await stateOf(`props-used-${name}`)).toEqual([{}, ['other']]);
 });
 
+it('leaves out the quorums that the cluster cannot meet, and sets limits after the keys', async () => {
+  const bucket = { r: 2, w: 5, writeR: 4, ttl: '1h', valueBytes: 2000, quotaBytes: 5000 };
+  const keys = ['a', 'b', 'c'];
+  const dump = keys.map((key) => JSON.stringify({ key, value: 'v'.repeat(4000), bucket })).join('\n');
+  const { code, stderr } = await run(['load', 'props-larger'], dump);
+  expect([code, stderr.match(/\w+=\d+: the cluster has n=3/g)]).toEqual([
+    0,
+    ['w=5: the cluster has n=3', 'writeR=4: the cluster has n=3'],
+  ]);
+  expect(await stateOf('props-larger')).toEqual([{ r: 2, ttl: '1h', valueBytes: 2000, quotaBytes: 5000 }, keys]);
+});
+
 it('copies the properties of a bucket without keys', async () => {
   const properties = { conflict: 'refuse', ttl: '1h', w: 'all' } as const;
   await client.bucket('props-empty').configure(properties);
@@ -104,18 +116,16 @@ it.each([
   expect(await stateOf(bucket)).toEqual([own, ['a', 'other']]);
 });
 
-it.each(['{"w":9}', '{"tll":"1h"}', '"name"'])('stores nothing with the properties %s', async (properties) => {
+it.each(['{"w":"many"}', '{"tll":"1h"}', '"name"'])('stores nothing with the properties %s', async (properties) => {
   const { code } = await run(['load', 'props-invalid'], `{"key":"a","value":"1","bucket":${properties}}`);
   expect([code, await stateOf('props-invalid')]).toEqual([1, [{}, []]]);
 });
 
-it('loads a dump with a quorum that does not fit, once the bucket has its own', async () => {
-  const dump = '{"key":"a","value":"1","bucket":{"conflict":"linearizable","w":9}}';
-  const stderr = expect.stringContaining('set your own values');
-  expect(await run(['load', 'props-smaller'], dump)).toMatchObject({ code: 1, stderr });
-  await client.bucket('props-smaller').configure({ w: 'all' });
-  expect(await run(['load', 'props-smaller'], dump)).toMatchObject({ code: 0 });
-  expect(await stateOf('props-smaller')).toEqual([{ conflict: 'refuse', w: 'all' }, ['a']]);
+it('names a limit of values that is above that of the nodes, and sets the quota all the same', async () => {
+  const dump = '{"key":"a","value":"1","bucket":{"valueBytes":9000000,"quotaBytes":5000}}';
+  const stderr = expect.stringContaining("does not get the dump's valueBytes=9000000");
+  expect(await run(['load', 'props-smaller'], dump)).toMatchObject({ code: 0, stderr });
+  expect(await stateOf('props-smaller')).toEqual([{ quotaBytes: 5000 }, ['a']]);
 });
 
 it('needs no admin right to read the properties, or to load into a bucket that has them', async () => {
@@ -136,7 +146,7 @@ it('needs no admin right to read the properties, or to load into a bucket that h
   await expect(reader.bucket('new').ownProperties()).rejects.toMatchObject({ code: 'forbidden' });
   const writer = await clientWith('writer', '--write', 'b/a', '--write', 'new');
   const prepare = (bucket: string, properties: BucketChanges) => {
-    const target = new TargetBucket(writer, bucket);
+    const target = new TargetBucket(writer, bucket, 3);
     target.note({ key: 'a', properties });
     return target.prepare();
   };
