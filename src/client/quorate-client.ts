@@ -585,7 +585,7 @@ export class QuorateClient extends ClusterAdmin {
     checkOptions(options, 'changes');
     const { since, signal, ...query } = options;
     const target = `${bucketPath(bucket, 'changes')}${queryString(query)}`;
-    const feed = { bucket, target, since: since ?? 'now', signal };
+    const feed = { bucket, target, since: since ?? 'now', signal, deadlineMs: this.calls.deadlineMs };
     return startFeed(feed, (from) => changeFeed(from, this.order, this.credentials));
   }
 

@@ -121,7 +121,7 @@ describe('the changes of a bucket', () => {
     const other = await aNode(feed(END, true));
     const nodes = new FixedOrder([mute.address, other.address], async () => false);
     const timeouts = { silenceMs: 1000, hangMsMax: 1000, waitMsMax: 100 };
-    const tried = { bucket: 'carts', target: '/v1/changes/carts', since: 'now', signal: undefined };
+    const tried = { bucket: 'carts', target: '/v1/changes/carts', since: 'now', signal: undefined, deadlineMs: 65_000 };
     const events = await until('complete', changeFeed(tried, nodes, { headers: {} }, timeouts));
     expect(events[1]).toMatchObject({ error: { message: expect.stringContaining('the node stopped responding') } });
     expect(sinceOf(other)).toEqual(['c1']);
@@ -140,7 +140,7 @@ describe('the changes of a bucket', () => {
       failed: () => {},
       hasFailed: () => false,
     };
-    const tried = { bucket: 'carts', target: '/v1/changes/carts', since: 'now', signal: undefined };
+    const tried = { bucket: 'carts', target: '/v1/changes/carts', since: 'now', signal: undefined, deadlineMs: 65_000 };
     const kinds: string[] = [];
     for await (const { kind } of changeFeed(tried, nodes, { headers: {} }, undefined, 0)) {
       if (kinds.push(kind) === 1) urls.reverse();
@@ -162,6 +162,31 @@ describe('the changes of a bucket', () => {
     expect(seen).toHaveLength(2);
     for await (const _ of clientOf(node).changes('carts', { signal: controller.signal })) expect.unreachable();
     expect(feeds(node)).toHaveLength(1);
+  });
+});
+
+describe('while the cluster is starting', () => {
+  const STARTING = problem(503, 'not-ready', 'Not ready', 'it waits for the others');
+
+  it('a feed waits as other calls do', async () => {
+    const node = await aNode(STARTING, STARTING, STARTING, feed(END, true));
+    expect((await until('complete', clientOf(node).changes('b', RESUMED))).map(({ kind }) => kind)).toEqual([
+      'reset',
+      'complete',
+    ]);
+  });
+
+  it('a feed fails at the deadline of other calls', async () => {
+    const client = new QuorateClient([(await aNode(STARTING)).address], { deadlineMs: 700 });
+    await expect(client.changes('b').ready).rejects.toMatchObject({ code: 'not-ready' });
+  });
+
+  it('a feed that was ready reconnects like one that was iterated', async () => {
+    const changes = clientOf(await aNode(feed([{ cursor: 'c1' }], true), 'cut', 'cut', 'cut', feed(END, true))).changes(
+      'b',
+    );
+    await changes.ready;
+    expect((await until('complete', changes)).map(({ kind }) => kind)).toEqual(['interrupted', 'reset', 'complete']);
   });
 });
 

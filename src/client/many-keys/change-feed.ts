@@ -7,6 +7,8 @@ import type { Credentials } from '../requests/credentials.ts';
 import { whenAborted } from '../requests/deadline.ts';
 import { linesOf, openStream } from '../requests/open-stream.ts';
 import { badResponse, describedProblem, fieldsOf, jsonOf, type NodeResponse } from '../requests/response.ts';
+import { PAUSE_MS } from '../requests/round.ts';
+import { isStarting, LISTENING_MS } from '../requests/transport.ts';
 import type { NodeOrder } from '../routing/node-order.ts';
 import { siblingsOf } from '../values/results.ts';
 import type { ListedEntry } from './listing.ts';
@@ -16,6 +18,10 @@ export interface Feed {
   readonly target: string;
   readonly since: string;
   readonly signal: AbortSignal | undefined;
+  /** How long it waits for a cluster that is starting. */
+  readonly deadlineMs: number;
+  /** Whether a node has accepted it already. */
+  readonly hasBegun?: boolean;
 }
 
 /** A node sends a heartbeat every 10 s. One that does not respond is abandoned quickly: any other can continue. */
@@ -25,7 +31,7 @@ const STAY_MS = 60_000;
 const BACKOFF = { firstMs: 50, maxMs: 10_000, jitter: [0.5, 1] } as const;
 /** After a connection that has lasted this long, the backoff starts over. */
 const STEADY_MS = 10_000;
-/** How often each node is asked before the first event. */
+/** How often each node is asked before the first event, unless the cluster is starting. */
 const ROUNDS = 2;
 /** The request itself is invalid, or its token: all other nodes would reject it too. */
 const FINAL: ReadonlySet<number | undefined> = new Set([400, 401, 403]);
@@ -48,8 +54,8 @@ export async function* changeFeed(
   const ended = controller.signal;
   const forget = whenAborted(feed.signal, () => controller.abort());
   const rotation = new RoundRobin(nodes, feed.bucket);
-  let { since } = feed;
-  let hasBegun = false;
+  const calledMs = performance.now();
+  let { since, hasBegun = false } = feed;
   let isInterrupted = false;
   let failures = 0;
   let rejection: ClientError | undefined;
@@ -65,6 +71,7 @@ export async function* changeFeed(
         let isLeft = false;
         for await (const event of eventsIn(body, new FeedReader(feed.bucket, url))) {
           if (event.kind === 'cursor') since = event.cursor;
+          if (!hasBegun) failures = 0;
           hasBegun = true;
           isInterrupted = false;
           tooLong = 0;
@@ -85,10 +92,13 @@ export async function* changeFeed(
         failures++;
         // Any response is a more informative error than `unreachable`.
         if (rejection === undefined || error.code !== 'unreachable') rejection = error;
-        if (!hasBegun && failures >= ROUNDS * rotation.count) throw rejection;
+        const isInTime = performance.now() + PAUSE_MS < calledMs + feed.deadlineMs;
+        const isOverdue = !hasBegun && failures >= ROUNDS * rotation.count;
+        if (isOverdue && !(isInTime && isStarting(rejection, calledMs + LISTENING_MS))) throw rejection;
         if (hasBegun && !isInterrupted) yield { kind: 'interrupted', error };
         isInterrupted = true;
-        await delay(jitteredBackoffMs(BACKOFF, failures, Math.random()), undefined, { signal: ended }).catch(() => {});
+        const pauseMs = isOverdue ? PAUSE_MS : jitteredBackoffMs(BACKOFF, failures, Math.random());
+        await delay(pauseMs, undefined, { signal: ended }).catch(() => {});
       }
     }
   } finally {

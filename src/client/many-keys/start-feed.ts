@@ -34,7 +34,7 @@ export function startFeed(feed: Feed, follow: (feed: Feed) => Events): ChangeFee
   async function* resume(): Events {
     await settled;
     try {
-      for await (const event of follow({ ...feed, since })) {
+      for await (const event of follow({ ...feed, since, hasBegun: since !== feed.since })) {
         loading.take(event);
         yield event;
       }

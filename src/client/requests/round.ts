@@ -77,7 +77,7 @@ export const lacksQuorum = ({ code }: ClientError): boolean => isMissedQuorum(co
  * The pause between two rounds over all nodes. Heartbeats come every 300 ms: by then the nodes know that one is back.
  * The server still has its whole timeout, since the client waits a second longer than that.
  */
-const PAUSE_MS = 400;
+export const PAUSE_MS = 400;
 
 interface Running {
   readonly attempt: Attempt;

@@ -38,7 +38,7 @@ export interface SharedAttempt {
 }
 
 /** How long starting nodes may take until they listen, if none does. */
-const LISTENING_MS = 5000;
+export const LISTENING_MS = 5000;
 
 /** Sends each call to one node after another ({@link Round}), until one serves it or its time is up. */
 export class Transport implements RoundNodes {
@@ -65,7 +65,7 @@ export class Transport implements RoundNodes {
       let { result, pauseMs } = await this.tryNodes(request, deadline, call.shared?.failure);
       for (
         let round = 1;
-        pauseMs !== undefined && (round === 1 || isStarting(result, request, silentUntilMs));
+        pauseMs !== undefined && (round === 1 || waitsForStart(result, request, silentUntilMs));
         round++
       ) {
         if (!(await deadline.pause(pauseMs))) {
@@ -140,9 +140,11 @@ export function combined(earlier: AttemptResult, later: AttemptResult): AttemptR
 }
 
 /** Requests for data wait for a starting cluster. Those about the cluster itself report `not-ready` at once. */
-function isStarting(result: AttemptResult, { target }: NodeRequest, silentUntilMs: number): boolean {
-  if (target.startsWith('/v1/cluster')) return false;
-  const problem = problemIn(result);
+const waitsForStart = (result: AttemptResult, { target }: NodeRequest, silentUntilMs: number): boolean =>
+  !target.startsWith('/v1/cluster') && isStarting(problemIn(result), silentUntilMs);
+
+/** Whether the best error of all nodes suggests that the cluster is starting. */
+export function isStarting(problem: ClientError | undefined, silentUntilMs: number): boolean {
   const isSilent = problem?.code === 'unreachable' && reasonOf(problem.cause) === 'ECONNREFUSED';
   return problem?.code === 'not-ready' || (isSilent && performance.now() < silentUntilMs);
 }
