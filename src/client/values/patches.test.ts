@@ -38,9 +38,15 @@ it.each<[string, (client: QuorateClient) => Promise<unknown>]>([
   ['patch: expected a list', (client) => client.patch('b', 'k', { a: 1 } as never)],
   ['JSON cannot express NaN', (client) => client.merge('b', 'k', { a: Number.NaN })],
   ['JSON cannot express Infinity', (client) => client.merge('b', 'k', { a: [1 / 0] })],
-  ['"a" is an invalid Date', (client) => client.merge('b', 'k', { nested: { a: new Date('never') } })],
-  ['"value" is an invalid Date', (client) => client.patch('b', 'k', [{ op: 'add', path: '/a', value: new Date('') }])],
-  ['"a" is an invalid Date', (client) => client.batch('b', [{ op: 'merge', key: 'k', patch: { a: new Date('') } }])],
+  ['nested.a: this is an invalid Date', (client) => client.merge('b', 'k', { nested: { a: new Date('never') } })],
+  [
+    '0.value: this is an invalid Date',
+    (client) => client.patch('b', 'k', [{ op: 'add', path: '/a', value: new Date('') }]),
+  ],
+  [
+    'a: this is an invalid Date',
+    (client) => client.batch('b', [{ op: 'merge', key: 'k', patch: { a: new Date('') } }]),
+  ],
   ['whose toJSON returns null', (client) => client.merge('b', 'k', { a: { toJSON: () => null } })],
   ['whose toJSON returns null', (client) => client.merge('b', 'k', { a: Object.assign([], { toJSON: () => null }) })],
   [

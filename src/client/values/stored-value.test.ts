@@ -156,8 +156,10 @@ describe('a document', () => {
   it.each([
     ['undefined', undefined, /JSON cannot express undefined/],
     ['an undefined item', [undefined], /JSON cannot express undefined/],
-    ['NaN', { price: Number.NaN }, /JSON cannot express NaN/],
-    ['a Map', { items: new Map([['milk', 1]]) }, /JSON cannot express Map/],
+    ['NaN', { price: Number.NaN }, /: price: JSON cannot express NaN/],
+    ['NaN far down', { order: { items: [{}, { price: 0 / 0 }] } }, /: order\.items\.1\.price: JSON cannot express NaN/],
+    ['NaN itself', Number.NaN, /^Bad value: JSON cannot express NaN/],
+    ['a Map', { items: new Map([['milk', 1]]) }, /items: JSON cannot express Map/],
     ['a Promise', Promise.resolve({}), /JSON cannot express Promise/],
     ['a class with private fields', [new Price()], /private fields of Price: .*toJSON/],
     ['one that also has public fields', new Offer(), /private fields of Offer/],
@@ -165,7 +167,7 @@ describe('a document', () => {
     ['an invalid Date', { at: new Date('soon') }, /JSON cannot express an invalid Date/],
     ['an Error with a code', Object.assign(new Error('declined'), { code: 1 }), /JSON cannot express Error/],
     ['bytes', { bytes: BYTES }, /JSON cannot express Uint8Array/],
-    ['a BigInt', { count: 1n }, /BigInt/],
+    ['a BigInt', { count: 1n }, /count: JSON cannot express a BigInt/],
     ['a cycle', circular, /circular structure/],
     ['a hole', { items: new Array(1) }, /JSON cannot express undefined/],
   ])('cannot hold %s', (_name, json, message) => {

@@ -51,7 +51,7 @@ export function encodeValue(value: unknown): EncodedValue {
  */
 export function patchJson(patch: unknown): string {
   try {
-    return stringifyExact(patch, isPlain(patch) ? undefined : rejectHiddenNull);
+    return stringifyExact(patch, isPlain(patch) ? undefined : namingPaths(rejectHiddenNull));
   } catch (cause) {
     throw badValue(cause);
   }
@@ -103,7 +103,7 @@ function textBytes(text: string): Uint8Array {
 }
 
 function jsonOf(document: unknown): Uint8Array {
-  return Buffer.from(stringifyExact(document, isPlain(document) ? undefined : rejectLossy), 'utf8');
+  return Buffer.from(stringifyExact(document, isPlain(document) ? undefined : namingPaths(rejectLossy)), 'utf8');
 }
 
 const PLAIN_LEVELS_MAX = 100;
@@ -128,7 +128,25 @@ function isPlain(value: unknown, levels = PLAIN_LEVELS_MAX): boolean {
   return true;
 }
 
-/** A replacer. JSON.stringify rejects cycles and BigInt, but writes `null` or `{}` for other non-JSON values. */
+type Replacer = (this: unknown, field: string, value: unknown) => unknown;
+
+/** Puts the path of the field before the replacer's errors: `items.3.price`. */
+function namingPaths(replacer: Replacer): Replacer {
+  const prefixes = new Map<unknown, string>();
+  return function (field, value) {
+    // The document itself is the only field of an object that JSON.stringify makes.
+    const isRoot = !prefixes.has(this);
+    const path = isRoot ? '' : `${prefixes.get(this)}${field}`;
+    if (typeof value === 'object' && value !== null) prefixes.set(value, isRoot ? '' : `${path}.`);
+    try {
+      return replacer.call(this, field, value);
+    } catch (cause) {
+      throw isRoot ? cause : new TypeError(`${path}: ${messageOf(cause)}`, { cause });
+    }
+  };
+}
+
+/** A replacer. JSON.stringify rejects cycles, but writes `null` or `{}` for other non-JSON values. */
 function rejectLossy(this: unknown, field: string, value: unknown): unknown {
   const mayBeLeftOut = field !== '' && !Array.isArray(this);
   if (isLost(value, mayBeLeftOut)) throw new TypeError(`JSON cannot express ${nameOf(value)}`);
@@ -146,12 +164,13 @@ function rejectHiddenNull(this: unknown, field: string, value: unknown): unknown
   const given = givenIn(this, field);
   if (value !== null || given === null) return rejectLossy.call(this, field, value);
   const name = types.isDate(given) ? 'an invalid Date' : 'a value whose toJSON returns null';
-  throw new TypeError(`${JSON.stringify(field)} is ${name}: pass null if you mean that`);
+  throw new TypeError(`this is ${name}: pass null if you mean that`);
 }
 
 /** `mayBeLeftOut`: true for an object's field, which stays undefined for readers if it is omitted. */
 function isLost(value: unknown, mayBeLeftOut: boolean): boolean {
   if (typeof value === 'number') return !Number.isFinite(value);
+  if (typeof value === 'bigint') return true;
   if (typeof value !== 'object') return ['undefined', 'function', 'symbol'].includes(typeof value) && !mayBeLeftOut;
   if (types.isNativeError(value) || ArrayBuffer.isView(value) || types.isMap(value) || types.isSet(value)) return true;
   // A Promise, a RegExp ...: their content is not in fields.
@@ -159,5 +178,6 @@ function isLost(value: unknown, mayBeLeftOut: boolean): boolean {
 }
 
 function nameOf(value: unknown): string {
+  if (typeof value === 'bigint') return 'a BigInt';
   return Object(value) === value ? Object.prototype.toString.call(value).slice('[object '.length, -1) : String(value);
 }
