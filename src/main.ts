@@ -1,10 +1,8 @@
 #!/usr/bin/env node
 import { setSignalDefaults } from './cli/process-signals.ts';
-import { useCompileCache } from './platform/system/compile-cache.ts';
 import { productVersion } from './platform/system/product-version.ts';
 
 setSignalDefaults();
-useCompileCache();
 // Loaded after the signal handlers are set, because the other modules take time to load.
 const { runCli } = await import('./cli/run-cli.ts');
 

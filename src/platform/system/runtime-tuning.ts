@@ -1,11 +1,9 @@
 import { constants, type NodeGCPerformanceDetail, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
-import { saveCompileCache } from './compile-cache.ts';
 import { HeapGrowth } from './heap-growth.ts';
 
 /** Adapts V8 to a server that runs for long. It affects the whole process, so call it once. */
 export function tuneRuntime(): void {
-  saveCompileCache();
   limitHeapGrowth();
   keepRequestsYoung();
 }
