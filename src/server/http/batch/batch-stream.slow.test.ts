@@ -46,6 +46,13 @@ describe('a streamed batch', () => {
     expect(await next()).toBeUndefined();
   });
 
+  test('that is alone stores and returns a value that takes all memory for bodies', async () => {
+    const { next, send } = await open(new MemoryNodeApi(), { bodyBytes: 1_000_000 });
+    const put = { op: 'put', key: 'k', value: 'v'.repeat(990_000) };
+    send({ op: 'get', key: 'k' }, put, put, { op: 'get', key: 'k' });
+    for (const status of [404, 204, 204, 200]) expect(await next()).toMatchObject({ status });
+  });
+
   test('is read no faster than the store takes writes, while reads go on', async () => {
     const clock = new ManualClock();
     const writeRate = () => 1000;

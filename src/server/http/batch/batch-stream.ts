@@ -2,6 +2,7 @@ import { PATCH_STEP_BYTES } from '../../../core/patches/patch.ts';
 import { withExactNumbers } from '../../../core/text/exact-json.ts';
 import { LineSplitter } from '../../../core/text/line-splitter.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
+import { SMALL_BYTES } from '../../serving/body-budget.ts';
 import { OPERATION_BYTES, OperationWindow } from '../../serving/operation-window.ts';
 import { BATCH_BYTES_MAX, batchBytesMax, batchValuesMax } from '../http-limits.ts';
 import { ClientGone, parseJson, withoutBom } from '../request/request-body.ts';
@@ -47,6 +48,8 @@ interface Slot {
   /** The memory that the line, and then its response, takes. */
   bytes: number;
 }
+
+const hasValues = ({ outcome }: Slot): boolean => outcome !== undefined && valueBytesOf(outcome) > 0;
 
 class LineStream {
   private readonly splitter: LineSplitter;
@@ -261,7 +264,9 @@ class LineStream {
     const bytes = valueBytesOf(outcome);
     if (bytes === 0 || this.output === 'ended') return outcome;
     try {
-      http.budget.take(ctx, bytes);
+      // One large value may exceed the budget, if nothing else is in its way.
+      if (bytes > SMALL_BYTES && !this.slots.some(hasValues)) http.budget.takeMore(ctx, bytes);
+      else http.budget.take(ctx, bytes);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       return withoutValues(outcome, error);
