@@ -1,6 +1,8 @@
 /** Differential test: generated scripts and transactions get the same replies as from a real Redis, and leave the same value. */
+
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { COMMAND_FLAGS } from '../../../src/server/redis/dispatch/command-flags.ts';
 import { startRedis } from '../../support/redis-server.ts';
 import { Client, isInstalled, type RealRedis, SEED, startRealRedis } from '../support/real-redis.ts';
 import { INSPECT, SCRIPTS, type Sent, TRANSACTIONS } from './redis-generators.ts';
@@ -27,6 +29,28 @@ describe.skipIf(!isInstalled)('compared with Redis', () => {
     }
     return difference;
   }
+
+  it('COMMAND has the same flags and key positions', async () => {
+    const [ours, theirs] = [new Client(quorate.port), redis.connect()];
+    // Redis 7.2 has let blocking commands run in scripts.
+    const isOld = /redis_version:(6|7\.0)/.test(await theirs.send(['INFO', 'server']));
+    /** Without the arity, of which Quorate may report a lower bound. */
+    const described = async (client: Client, name: string) => {
+      const reply = await client.send(['COMMAND', 'INFO', name]);
+      const [, flags, positions] = /\n:-?\d+\r?\n\*\d+\r?\n((?:\+\w+\r?\n)*)((?::-?\d+\r?\n){3})/.exec(reply) ?? [];
+      return positions && { name, flags: flags?.match(/\w+/g) ?? [], positions };
+    };
+    let compared = 0;
+    for (const name of COMMAND_FLAGS.keys()) {
+      const [actual, expected] = [await described(ours, name), await described(theirs, name)];
+      if (!expected) continue;
+      const flags = COMMAND_FLAGS.get(name) ?? [];
+      expect(actual).toEqual(isOld && flags.includes('blocking') ? { ...expected, flags } : expected);
+      compared++;
+    }
+    expect(compared).toBeGreaterThan(150);
+    for (const client of [ours, theirs]) client.close();
+  });
 
   describe.each(['2', '3'])('in RESP%s', (version) => {
     it.each([

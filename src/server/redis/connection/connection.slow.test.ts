@@ -304,6 +304,7 @@ describe('commands on several keys', () => {
     expect(await client.ask('SCAN 0 MATCH a:* COUNT 1', 'SCAN 0 TYPE set', 'DBSIZE', 'KEYS b')).toBe(
       lines('*2', '$1\r\n0', '*2', '$3\r\na:1', '$3\r\na:2', '*2', '$1\r\n0', '*1', '$3\r\na:2', ':3', '*1', '$1\r\nb'),
     );
+    expect(await client.ask('SCAN 0 COUNT 0')).toBe(lines('-ERR syntax error'));
     // Later commands wait for it.
     expect(await client.ask('FLUSHDB', 'GET b', 'SET c 1', 'DBSIZE')).toBe(lines('+OK', '$-1', '+OK', ':1'));
   });

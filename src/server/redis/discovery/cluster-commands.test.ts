@@ -3,6 +3,8 @@ import { MemoryNodeApi } from '../../../../test/support/memory-node-api.ts';
 import { startRedis, TestClient } from '../../../../test/support/redis-server.ts';
 import type { ClientNode } from '../../../admin/api.ts';
 import { nodeId } from '../../../core/ids.ts';
+import { COMMAND_FLAGS } from '../dispatch/command-flags.ts';
+import { COMMANDS } from '../dispatch/command-table.ts';
 
 /** Three nodes: this is the first, and the last is unreachable. */
 class ClusterStore extends MemoryNodeApi {
@@ -67,12 +69,17 @@ describe('a client of a cluster', () => {
     );
     expect(await plain('COMMAND GETKEYS BLPOP a b 0')).toBe('*2 a b ');
     expect(await plain('COMMAND INFO eval_ro evalsha_ro')).toMatch(/eval_ro .*evalsha_ro /);
-    expect(await plain('COMMAND INFO get mset del ping eval memory nosuch')).toBe(
+    expect(await plain('COMMAND GETKEYS SORT a BY store STORE b')).toBe('*2 a b ');
+    expect(await plain('COMMAND INFO get memory nosuch')).toBe(
       [
-        '*7 *6 get :2 *1 +readonly :1 :1 :1 *6 mset :-2 *1 +write :1 :-1 :2 *6 del :-2 *1 +write :1 :-1 :1',
-        '*6 ping :-1 *0 :0 :0 :0 *6 eval :-1 *1 +movablekeys :0 :0 :0 *6 memory :-2 *1 +readonly :2 :2 :1 *-1 ',
+        '*3 *10 get :2 *2 +readonly +fast :1 :1 :1 *0 *0 *0 *0',
+        '*10 memory :-1 *0 :0 :0 :0 *0 *0 *0 *1 *10 memory|usage :-3 *1 +readonly :2 :2 :1 *0 *0 *0 *0 *-1 ',
       ].join(' '),
     );
+  });
+
+  it('finds flags for every command, and for no other', () => {
+    expect([...COMMAND_FLAGS.keys()].sort()).toEqual([...COMMANDS.keys()].map((name) => name.replace(' ', '|')).sort());
   });
 });
 

@@ -1,30 +1,34 @@
 /** The replies of `COMMAND`, in which some libraries look up which arguments are keys. */
 
-import { ANY_NUMBER } from '../commands/command.ts';
 import { CommandError } from '../commands/command-error.ts';
-import { COMMANDS_ON_KEYS } from '../commands/single-key.ts';
-import { NULL_ARRAY, Pairs, type Reply, Status } from '../protocol/reply.ts';
+import { Members, NULL_ARRAY, Pairs, type Reply, Status } from '../protocol/reply.ts';
+import { COMMAND_FLAGS } from './command-flags.ts';
 import type { KeyPositions, KeyRow } from './key-rows.ts';
 
-interface Described extends Partial<Pick<KeyRow, 'keys' | 'access'>> {
-  readonly flags: readonly string[];
-}
+type Table = ReadonlyMap<string, Pick<KeyRow, 'arity'> & Partial<Pick<KeyRow, 'keys'>>>;
 
 const NO_KEYS: KeyPositions = [0, 0, 0];
+/** These name no keys. But Redis reports their channels in the place of keys, since they belong to slots too. */
+const SHARD_CHANNELS: Readonly<Record<string, KeyPositions>> = {
+  SPUBLISH: [1, 1, 1],
+  SSUBSCRIBE: [1, -1, 1],
+  SUNSUBSCRIBE: [1, -1, 1],
+};
 
-export function describeCommands(table: ReadonlyMap<string, Described>, [word, ...names]: readonly string[]): Reply {
-  const listed = [...table].filter(([, { flags }]) => !flags.includes('unlisted'));
-  const rows = new Map<string, Reply>(listed.map(([name, command]) => [name.toLowerCase(), rowOf(name, command)]));
-  if (word === undefined) return [...rows.values()];
+export function describeCommands(table: Table, [word, ...names]: readonly string[]): Reply {
+  // A name with a space is a subcommand, such as `OBJECT ENCODING`.
+  const listed = [...table.keys()].filter((name) => !name.includes(' '));
+  const described = (name: string): Reply => (table.has(name) ? rowOf(table, name) : NULL_ARRAY);
+  if (word === undefined) return listed.map(described);
   switch (word.toUpperCase()) {
     case 'INFO':
-      return names.length === 0 ? [...rows.values()] : names.map((name) => rows.get(name.toLowerCase()) ?? NULL_ARRAY);
+      return (names.length === 0 ? listed : names.map((name) => name.toUpperCase().replace('|', ' '))).map(described);
     case 'LIST':
-      return [...rows.keys()];
+      return listed.map((name) => name.toLowerCase());
     case 'COUNT':
-      return rows.size;
+      return listed.length;
     case 'GETKEYS':
-      return keysIn(table.get(names[0]?.toUpperCase() ?? '')?.keys ?? NO_KEYS, names);
+      return [...keysIn(table.get(names[0]?.toUpperCase() ?? '')?.keys ?? NO_KEYS, names), ...storedKeyOf(names)];
     case 'DOCS':
       return new Pairs([]);
     default:
@@ -41,11 +45,27 @@ function keysIn([first, last, step, countAt]: KeyPositions, words: readonly stri
   return keys;
 }
 
-/** A negative arity is a lower bound. Only single-key commands report more than their name and first key. */
-function rowOf(name: string, { keys: [first, last, step, countAt] = NO_KEYS, access }: Described): Reply {
-  const { minArgs = 0, maxArgs = ANY_NUMBER } = COMMANDS_ON_KEYS.get(name) ?? {};
-  const fewest = minArgs + (first === 0 ? 1 : 2);
-  const arity = minArgs === maxArgs && last === 1 ? fewest : -fewest;
-  const flags = [access ?? [], countAt === undefined ? [] : 'movablekeys'].flat();
-  return [name.toLowerCase(), arity, flags.map((flag) => new Status(flag)), first, last, step];
+/** The key of `SORT ... STORE`, which has no fixed position. */
+function storedKeyOf([name, _key, ...options]: readonly string[]): readonly string[] {
+  if (name?.toUpperCase() !== 'SORT') return [];
+  let stored: readonly string[] = [];
+  for (let at = 0; at < options.length; at++) {
+    const option = options[at]?.toUpperCase();
+    if (option === 'STORE') stored = options.slice(at + 1, at + 2);
+    if (option === 'STORE' || option === 'BY' || option === 'GET') at++;
+  }
+  return stored;
+}
+
+/** A negative arity is a lower bound. ACL categories, tips and key specifications are left empty. */
+function rowOf(table: Table, name: string): Reply {
+  const { arity: [min, max] = [0, 0], keys = SHARD_CHANNELS[name] ?? NO_KEYS } = table.get(name) ?? {};
+  const subcommands = [...table.keys()].filter((other) => other.startsWith(`${name} `));
+  const shift = name.includes(' ') ? 1 : 0;
+  const [first, last, step] = subcommands.length > 0 ? NO_KEYS : keys;
+  const arity = (min === max ? 1 : -1) * (1 + shift + min);
+  const reportedName = name.replace(' ', '|');
+  const flags = new Members((COMMAND_FLAGS.get(reportedName) ?? []).map((flag) => new Status(flag)));
+  const ofSubcommands = subcommands.map((subcommand) => rowOf(table, subcommand));
+  return [reportedName.toLowerCase(), arity, flags, first + shift, last + shift, step, [], [], [], ofSubcommands];
 }

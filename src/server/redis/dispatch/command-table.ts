@@ -22,15 +22,13 @@ type Flag =
   | 'not-in-multi'
   /** Successive ones are sent to other nodes as one batch. */
   | 'publishes'
-  /** `COMMAND` leaves it out. */
-  | 'unlisted'
   /** A connection that begins with this word as plain text is left to the HTTP server. */
   | 'not-first-inline';
 
 /** Calls `done` exactly once, now or later, unless it throws. Errors: CommandError, StoreError. */
 type Handler = (runner: CommandRunner, args: readonly string[], done: Done, name: string) => void;
 
-export interface Command extends Partial<Pick<KeyRow, 'keys' | 'access'>> {
+export interface Command extends Partial<Pick<KeyRow, 'keys'>> {
   readonly arity: Arity;
   readonly flags: readonly Flag[];
   readonly run: Handler;
@@ -42,8 +40,7 @@ const row = (arity: Arity, run: Handler, ...flags: Flag[]): Command => ({ arity,
 
 function onKeys(name: string, keyRow: KeyRow): Command {
   const run: Handler = (runner, args, done) => runner.runOnKeys(keyRow, name, args, done);
-  // A name with a space is a subcommand, such as `OBJECT ENCODING`.
-  return { ...keyRow, run, flags: name.includes(' ') ? ['unlisted'] : [] };
+  return { ...keyRow, run, flags: [] };
 }
 
 function onSession(arity: Arity, command: session.SessionCommand, ...flags: Flag[]): Command {
@@ -52,7 +49,7 @@ function onSession(arity: Arity, command: session.SessionCommand, ...flags: Flag
 
 function onDatabase(arity: Arity, command: space.SpaceCommand, scope: DatabaseScope = { access: 'read' }): Command {
   const run: Handler = (runner, args, done) => runner.runOnDatabase(command, scope, args, done);
-  return { ...row(arity, run, 'not-in-multi', 'unlisted'), access: scope.access === 'write' ? 'write' : 'readonly' };
+  return row(arity, run, 'not-in-multi');
 }
 
 function evaluate(form: ScriptForm): Command {
@@ -118,7 +115,7 @@ const ROWS: Readonly<Record<string, Command>> = {
   SENTINEL: onSession([1, ANY], (context, args) => context.sentinel.run(context.session, args)),
   // Clients of a cluster send it before a redirected command.
   ASKING: onSession([0, 0], () => OK),
-  QUIT: row([0, ANY], (runner, _, done) => runner.quit(done), 'before-login', 'while-subscribed', 'unlisted'),
+  QUIT: row([0, ANY], (runner, _, done) => runner.quit(done), 'before-login', 'while-subscribed'),
 
   SUBSCRIBE: subscription('subscribe', 'channel'),
   PSUBSCRIBE: subscription('subscribe', 'pattern'),
@@ -137,13 +134,13 @@ const ROWS: Readonly<Record<string, Command>> = {
   FLUSHDB: onDatabase([0, 1], space.flush, { access: 'write' }),
   FLUSHALL: onDatabase([0, 1], space.flush, { access: 'write', isForAll: true }),
 
-  MULTI: row([0, 0], (runner, _, done) => done(runner.multi()), 'unlisted'),
+  MULTI: row([0, 0], (runner, _, done) => done(runner.multi())),
   // Its handler rejects arguments, because that must also end the transaction.
-  EXEC: row([0, ANY], (runner, args, done) => runner.exec(args, done), 'unlisted', 'not-first-inline'),
-  DISCARD: row([0, 0], (runner, _, done) => done(runner.discard()), 'unlisted', 'not-first-inline'),
+  EXEC: row([0, ANY], (runner, args, done) => runner.exec(args, done), 'not-first-inline'),
+  DISCARD: row([0, 0], (runner, _, done) => done(runner.discard()), 'not-first-inline'),
   WATCH: { ...KEY_ROWS.WATCH, ...row([1, ANY], (runner, keys, done) => runner.watch(keys, done)) },
-  UNWATCH: row([0, 0], (runner, _, done) => done(runner.unwatch()), 'unlisted', 'not-first-inline'),
-  WAIT: row([0, ANY], (runner, args, done) => runner.wait(args, done), 'unlisted', 'not-first-inline'),
+  UNWATCH: row([0, 0], (runner, _, done) => done(runner.unwatch()), 'not-first-inline'),
+  WAIT: row([0, ANY], (runner, args, done) => runner.wait(args, done), 'not-first-inline'),
 };
 
 /** By upper-case name, in the order in which `COMMAND` lists them. */

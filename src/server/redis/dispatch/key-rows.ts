@@ -25,8 +25,6 @@ export type KeyPositions = readonly [first: number, last: number, step: number, 
 export interface KeyRow {
   readonly arity: Arity;
   readonly keys: KeyPositions;
-  /** Only for the reply of `COMMAND`. Permissions follow from the steps or the procedure. */
-  readonly access?: 'write' | 'readonly';
   readonly procedure?: ProcedureOf;
   readonly blocking?: BlockingCallOf;
   /** Transactions and scripts can run only this. */
@@ -43,8 +41,7 @@ export const COUNTED_AT_SECOND: KeyPositions = [0, 0, 0, 2];
 
 type Ways = Pick<KeyRow, 'procedure' | 'blocking' | 'plan'>;
 
-const reads = (arity: Arity, keys: KeyPositions, ways: Ways): KeyRow => ({ arity, keys, access: 'readonly', ...ways });
-const writes = (arity: Arity, keys: KeyPositions, ways: Ways): KeyRow => ({ arity, keys, access: 'write', ...ways });
+const row = (arity: Arity, keys: KeyPositions, ways: Ways): KeyRow => ({ arity, keys, ...ways });
 
 function blocks(blocking: BlockingCallOf): Ways {
   return { blocking, plan: (args, name) => plans.withoutBlocking(blocking(args, name), name) };
@@ -53,7 +50,7 @@ function blocks(blocking: BlockingCallOf): Ways {
 function keyFirst(name: string): KeyRow {
   const command = COMMANDS_ON_KEYS.get(name) as KeyCommand;
   const plan: plans.Planner = (args) => ({ steps: [{ key: args[0] ?? '', name, command, args: args.slice(1) }] });
-  return (command.isWrite ? writes : reads)([command.minArgs + 1, command.maxArgs + 1], FIRST, { plan });
+  return row([command.minArgs + 1, command.maxArgs + 1], FIRST, { plan });
 }
 
 /** `RPOPLPUSH` is an older name of `LMOVE` with these sides. */
@@ -64,50 +61,50 @@ const popAndPush = blocks((args, name) => blockingMove(rightToLeft(args), name))
 export const KEY_ROWS: Readonly<Record<string, KeyRow>> = {
   // A single-key command has the form `NAME KEY ARGUMENT...`, unless a later row replaces it.
   ...Object.fromEntries(Array.from(COMMANDS_ON_KEYS.keys(), (name) => [name, keyFirst(name)])),
-  DEL: writes([1, ANY], ALL, { plan: plans.deleteEach }),
-  UNLINK: writes([1, ANY], ALL, { plan: plans.deleteEach }),
-  EXISTS: reads([1, ANY], ALL, { plan: plans.countEach }),
-  TOUCH: reads([1, ANY], ALL, { plan: plans.countEach }),
-  BLPOP: writes([2, ANY], ALL_BUT_LAST, blocks(blockingPop)),
-  BRPOP: writes([2, ANY], ALL_BUT_LAST, blocks(blockingPop)),
-  BZPOPMIN: writes([2, ANY], ALL_BUT_LAST, blocks(blockingPop)),
-  BZPOPMAX: writes([2, ANY], ALL_BUT_LAST, blocks(blockingPop)),
-  LMPOP: writes([1, ANY], COUNTED, { plan: plans.multiPop }),
-  ZMPOP: writes([1, ANY], COUNTED, { plan: plans.multiPop }),
-  LMOVE: writes([2, ANY], TWO, { plan: plans.moveInList }),
+  DEL: row([1, ANY], ALL, { plan: plans.deleteEach }),
+  UNLINK: row([1, ANY], ALL, { plan: plans.deleteEach }),
+  EXISTS: row([1, ANY], ALL, { plan: plans.countEach }),
+  TOUCH: row([1, ANY], ALL, { plan: plans.countEach }),
+  BLPOP: row([2, ANY], ALL_BUT_LAST, blocks(blockingPop)),
+  BRPOP: row([2, ANY], ALL_BUT_LAST, blocks(blockingPop)),
+  BZPOPMIN: row([2, ANY], ALL_BUT_LAST, blocks(blockingPop)),
+  BZPOPMAX: row([2, ANY], ALL_BUT_LAST, blocks(blockingPop)),
+  LMPOP: row([1, ANY], COUNTED, { plan: plans.multiPop }),
+  ZMPOP: row([1, ANY], COUNTED, { plan: plans.multiPop }),
+  LMOVE: row([2, ANY], TWO, { plan: plans.moveInList }),
   SORT: { ...keyFirst('SORT'), procedure: combinations.storeSorted },
-  MGET: reads([1, ANY], ALL, { plan: plans.getEach }),
-  SINTER: reads([1, ANY], ALL, { plan: plans.intersectSets, procedure: combinations.returnSet('INTER') }),
-  SUNION: reads([1, ANY], ALL, { plan: plans.uniteSets }),
-  SDIFF: reads([1, ANY], ALL, { plan: plans.subtractSets, procedure: combinations.returnSet('DIFF') }),
+  MGET: row([1, ANY], ALL, { plan: plans.getEach }),
+  SINTER: row([1, ANY], ALL, { plan: plans.intersectSets, procedure: combinations.returnSet('INTER') }),
+  SUNION: row([1, ANY], ALL, { plan: plans.uniteSets }),
+  SDIFF: row([1, ANY], ALL, { plan: plans.subtractSets, procedure: combinations.returnSet('DIFF') }),
   // It needs a connection, so the command table adds its handler.
-  WATCH: reads([1, ANY], ALL, {}),
-  SINTERSTORE: writes([2, ANY], ALL, { procedure: combinations.storeSets('INTER') }),
-  SUNIONSTORE: writes([2, ANY], ALL, { procedure: combinations.storeSets('UNION') }),
-  SDIFFSTORE: writes([2, ANY], ALL, { procedure: combinations.storeSets('DIFF') }),
-  RPOPLPUSH: writes([2, ANY], TWO, { plan: (args, name) => plans.moveInList(rightToLeft(args), name) }),
-  BLMOVE: writes([5, 5], TWO, blocks(blockingMove)),
-  BRPOPLPUSH: writes([3, 3], TWO, popAndPush),
-  RENAME: writes([2, 2], TWO, { procedure: renameKey }),
-  RENAMENX: writes([2, 2], TWO, { procedure: renameIfMissing }),
-  COPY: writes([2, ANY], TWO, { procedure: copyKey }),
-  SMOVE: writes([3, 3], TWO, { procedure: moveMember }),
-  ZRANGESTORE: writes([4, ANY], TWO, { procedure: combinations.storeRange }),
-  MSET: writes([2, ANY], [1, -1, 2], { plan: plans.setEach }),
-  MSETNX: writes([2, ANY], [1, -1, 2], { plan: plans.setIfAllMissing }),
-  OBJECT: reads([0, ANY], [2, 2, 1], { plan: plans.withSubcommand }),
-  MEMORY: reads([0, ANY], [2, 2, 1], { plan: plans.withSubcommand }),
-  BITOP: writes([3, ANY], [2, -1, 1], { procedure: combinations.storeBits }),
-  SINTERCARD: { arity: [2, ANY], keys: COUNTED, procedure: combinations.countCommon('set') },
-  ZINTERCARD: { arity: [2, ANY], keys: COUNTED, procedure: combinations.countCommon('zset') },
-  ZINTER: { arity: [2, ANY], keys: COUNTED, procedure: combinations.returnScores('INTER') },
-  ZUNION: { arity: [2, ANY], keys: COUNTED, procedure: combinations.returnScores('UNION') },
-  ZDIFF: { arity: [2, ANY], keys: COUNTED, procedure: combinations.returnScores('DIFF') },
-  BLMPOP: { arity: [4, ANY], keys: COUNTED_AT_SECOND, ...popMany('LMPOP') },
-  BZMPOP: { arity: [4, ANY], keys: COUNTED_AT_SECOND, ...popMany('ZMPOP') },
-  ZINTERSTORE: writes([3, ANY], FIRST_AND_COUNTED, { procedure: combinations.storeScores('INTER') }),
-  ZUNIONSTORE: writes([3, ANY], FIRST_AND_COUNTED, { procedure: combinations.storeScores('UNION') }),
-  ZDIFFSTORE: writes([3, ANY], FIRST_AND_COUNTED, { procedure: combinations.storeScores('DIFF') }),
+  WATCH: row([1, ANY], ALL, {}),
+  SINTERSTORE: row([2, ANY], ALL, { procedure: combinations.storeSets('INTER') }),
+  SUNIONSTORE: row([2, ANY], ALL, { procedure: combinations.storeSets('UNION') }),
+  SDIFFSTORE: row([2, ANY], ALL, { procedure: combinations.storeSets('DIFF') }),
+  RPOPLPUSH: row([2, ANY], TWO, { plan: (args, name) => plans.moveInList(rightToLeft(args), name) }),
+  BLMOVE: row([5, 5], TWO, blocks(blockingMove)),
+  BRPOPLPUSH: row([3, 3], TWO, popAndPush),
+  RENAME: row([2, 2], TWO, { procedure: renameKey }),
+  RENAMENX: row([2, 2], TWO, { procedure: renameIfMissing }),
+  COPY: row([2, ANY], TWO, { procedure: copyKey }),
+  SMOVE: row([3, 3], TWO, { procedure: moveMember }),
+  ZRANGESTORE: row([4, ANY], TWO, { procedure: combinations.storeRange }),
+  MSET: row([2, ANY], [1, -1, 2], { plan: plans.setEach }),
+  MSETNX: row([2, ANY], [1, -1, 2], { plan: plans.setIfAllMissing }),
+  OBJECT: row([0, ANY], [2, 2, 1], { plan: plans.withSubcommand }),
+  MEMORY: row([0, ANY], [2, 2, 1], { plan: plans.withSubcommand }),
+  BITOP: row([3, ANY], [2, -1, 1], { procedure: combinations.storeBits }),
+  SINTERCARD: row([2, ANY], COUNTED, { procedure: combinations.countCommon('set') }),
+  ZINTERCARD: row([2, ANY], COUNTED, { procedure: combinations.countCommon('zset') }),
+  ZINTER: row([2, ANY], COUNTED, { procedure: combinations.returnScores('INTER') }),
+  ZUNION: row([2, ANY], COUNTED, { procedure: combinations.returnScores('UNION') }),
+  ZDIFF: row([2, ANY], COUNTED, { procedure: combinations.returnScores('DIFF') }),
+  BLMPOP: row([4, ANY], COUNTED_AT_SECOND, popMany('LMPOP')),
+  BZMPOP: row([4, ANY], COUNTED_AT_SECOND, popMany('ZMPOP')),
+  ZINTERSTORE: row([3, ANY], FIRST_AND_COUNTED, { procedure: combinations.storeScores('INTER') }),
+  ZUNIONSTORE: row([3, ANY], FIRST_AND_COUNTED, { procedure: combinations.storeScores('UNION') }),
+  ZDIFFSTORE: row([3, ANY], FIRST_AND_COUNTED, { procedure: combinations.storeScores('DIFF') }),
 };
 
 /** The most keys that a command with these arguments names. */

@@ -1,6 +1,6 @@
 import { hasPartitionKeys } from '../../../core/bucket-name.ts';
 import { numberIn, Options } from '../commands/arguments.ts';
-import { CommandError, NOT_AN_INTEGER, SYNTAX } from '../commands/command-error.ts';
+import { CommandError, SYNTAX } from '../commands/command-error.ts';
 import { type Glob, glob } from '../commands/glob.ts';
 import type { Reply } from '../protocol/reply.ts';
 import { type KeySpace, matchingName, NAMES_BYTES_MAX, PAGE_KEYS, page } from './key-space.ts';
@@ -96,6 +96,6 @@ function scanOptions(args: readonly string[]) {
     else if (option === 'TYPE') type = options.value().toLowerCase();
     else throw new CommandError(SYNTAX);
   }
-  if (count < 1) throw new CommandError(NOT_AN_INTEGER);
+  if (count < 1) throw new CommandError(SYNTAX);
   return { pattern, count, type };
 }

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { COMMANDS_ON_KEYS } from '../../../../src/server/redis/commands/single-key.ts';
+import { COMMAND_FLAGS } from '../../../../src/server/redis/dispatch/command-flags.ts';
 import { COMMANDS } from '../../../../src/server/redis/dispatch/command-table.ts';
 import { KEY_ROWS } from '../../../../src/server/redis/dispatch/key-rows.ts';
 import { drawPlan } from '../../planning/draw-plan.ts';
@@ -13,9 +14,9 @@ const NOT_DRAWN = {
 
 /** A command on keys counts as a write unless its table says that it is none. */
 function possibleWrites(): readonly string[] {
-  return [...COMMANDS].flatMap(([name, { keys, access }]) => {
+  return [...COMMANDS].flatMap(([name, { keys }]) => {
     const isRead = COMMANDS_ON_KEYS.get(name)?.isWrite === false && KEY_ROWS[name]?.procedure === undefined;
-    return access === 'write' || (keys !== undefined && !isRead) ? name : [];
+    return COMMAND_FLAGS.get(name)?.includes('write') || (keys !== undefined && !isRead) ? name : [];
   });
 }
 
