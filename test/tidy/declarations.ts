@@ -24,14 +24,12 @@ export function declare(name: string, file: string, found: Map<string, string>):
   for (const [mentioned] of text.matchAll(/\b[A-Z]\w+/g)) declare(mentioned, file, found);
 }
 
-/** Without what programs do not call, and without the words that matter to the compiler alone. */
+/** Without what programs do not call. */
 function readable(declaration: string): string {
   return declaration
     .replace(/(?:^ +\/\*\*(?:(?!\*\/)[\s\S])*\*\/\n)?^ +(?:private |protected |constructor\((?!urls)).*\n/gm, '')
     .replace(/^(?: {4})+/gm, (indentation) => ' '.repeat(indentation.length / 2))
-    .replace(/^(?:export (?:declare )?|declare )/m, '')
-    .replace(/\breadonly /g, '')
-    .replace(/(\?: .*) \| undefined;$/gm, '$1;');
+    .replace(/^(?:export (?:declare )?|declare )/m, '');
 }
 
 /** A section for each class, with a heading for each method, and then all other declarations. */
