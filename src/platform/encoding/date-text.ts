@@ -20,8 +20,11 @@ function textOfSecond(format: (date: Date) => string): (second: number) => strin
 const httpSecond = textOfSecond((date) => date.toUTCString());
 const isoSecond = textOfSecond((date) => date.toISOString().slice(0, -'000Z'.length));
 
+/** The year of an HTTP date has four digits (RFC 9110, 5.6.7). */
+const HTTP_DATE_MS_MAX = Date.UTC(10_000, 0) - 1;
+
 export function httpDate(wallMs: number): string {
-  return httpSecond(Math.floor(wallMs / 1000));
+  return httpSecond(Math.floor(Math.min(wallMs, HTTP_DATE_MS_MAX) / 1000));
 }
 
 /** Formats like `Date.toISOString`, which alone takes a third of the time of writing a batch's item. */

@@ -30,6 +30,9 @@ export interface HttpOptions extends ServiceOptions, OriginOptions {
   readonly page?: UiFiles;
 }
 
+/** A browser's player fetches the file again, which it may not from an origin of its own. Scripts stay forbidden. */
+const MEDIA_TYPE = /^(?:audio\/|video\/|application\/ogg)[^,]*$/i;
+
 /** The state that all requests of a node's HTTP server share. */
 export class HttpContext extends Service<HttpOptions> {
   readonly afterReads = new TickQueue();
@@ -67,7 +70,8 @@ export class HttpContext extends Service<HttpOptions> {
     );
   }
 
-  newHeaders(): FlatHeaders {
+  /** `contentType`: that of the stored value, if the response has one. */
+  newHeaders(contentType = ''): FlatHeaders {
     const headers = [
       'Quorate-Node',
       this.options.node,
@@ -79,7 +83,7 @@ export class HttpContext extends Service<HttpOptions> {
       'nosniff',
       // Otherwise a stored page could read and change all keys that its viewer can.
       'Content-Security-Policy',
-      'sandbox',
+      MEDIA_TYPE.test(contentType) ? 'sandbox allow-same-origin' : 'sandbox',
     ];
     // Needed even if the request has no `Origin`: a cache must not give that response to a page.
     if (this.originPolicy.origins.size > 0) headers.push('Vary', 'Origin');

@@ -20,11 +20,22 @@ async function rejection(headers: readonly string[], { raw } = http): Promise<st
   return code;
 }
 
-const OWN = ['n1:8081', 'N1', 'store.example', '10.0.0.7:8081', '[fd00::7]:8081', '127.0.0.1', 'localhost:8081'];
+const OWN = [
+  'n1:8081',
+  'N1',
+  'store.example',
+  '10.0.0.7:8081',
+  '[fd00::7]:8081',
+  '127.0.0.1',
+  'localhost:8081',
+  'localhost.',
+  'app.localhost.:8081',
+];
 const FOREIGN = [
   'evil.example:8081',
   'n1.evil.example',
   'localhost.evil.example',
+  'evillocalhost.',
   '10.0.0.7.evil.example',
   '[n1]',
   'n2',

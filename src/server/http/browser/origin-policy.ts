@@ -9,6 +9,9 @@ import type { RequestHeaders } from '../request/request-headers.ts';
  */
 const HOST_CHANGED = 'a proxy has changed its `Host`: `proxy_set_header Host $http_host;` in nginx passes it on';
 
+/** RFC 6761, 6.3. */
+const LOCALHOST = /(?:^|\.)localhost\.?$/;
+
 export interface OriginOptions {
   readonly origins?: readonly string[] | undefined;
   /** Hostnames of the node. Addresses and `localhost` are always allowed. */
@@ -81,7 +84,7 @@ export class OriginPolicy {
   private isOwn(host: string): boolean {
     const name = host.replace(/:\d*$/, '').toLowerCase();
     const isAddress = isIP(name.replace(/^\[(.*)\]$/, '$1')) !== 0;
-    return name === '' || isAddress || name === 'localhost' || name.endsWith('.localhost') || this.hosts.has(name);
+    return name === '' || isAddress || LOCALHOST.test(name) || this.hosts.has(name);
   }
 }
 

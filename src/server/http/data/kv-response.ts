@@ -32,8 +32,8 @@ const SIBLING_TYPES = [JSON_TYPE, MULTIPART_TYPE];
  */
 export function respondToRead(http: HttpContext, ctx: RequestContext, bucket: string, result: GetResult): void {
   http.recheckPermission(ctx);
-  const headers = http.newHeaders();
   const { siblings, quorum } = result;
+  const headers = http.newHeaders(siblings.length === 1 ? siblings[0]?.contentType : undefined);
   const { accept, ifNoneMatch } = ctx.headers;
   addQuorumHeaders(headers, result.context, readReport(result), quorum);
   headers.push(...lastWriteWinsHeaders(http, bucket));

@@ -173,7 +173,7 @@ describe('a time of expiry reaches the store in ms, as reads return it and as pr
     ['2026-12-20T02:53:00.206123+02:00', 1_797_727_980_206],
     ['2026-12-19T22:53:00-02:00', 1_797_727_980_000],
     ['+275760-09-13T00:00:00.000Z', 8.64e15],
-    ['Sat, 13 Sep 275760 00:00:00 GMT', 8.64e15],
+    ['Fri, 31 Dec 9999 23:59:59 GMT', 253_402_300_799_000],
     ['never', Number.POSITIVE_INFINITY],
   ])('%s', async (expires, ttlMs) => {
     // With an unencoded plus, which has become a space; as forms encode it; and percent-encoded.

@@ -246,7 +246,7 @@ export function expiryFrom(
 const JSON_TIME = z.regexes.datetime({ offset: true });
 /** How reads return a year after 9999, which Redis clients can set. */
 const FAR_TIME = /^\+\d{6}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
-const HTTP_TIME = /^[A-Z][a-z]{2}, \d\d [A-Z][a-z]{2} \d{4,6} \d\d:\d\d:\d\d GMT$/;
+const HTTP_TIME = /^[A-Z][a-z]{2}, \d\d [A-Z][a-z]{2} \d{4} \d\d:\d\d:\d\d GMT$/;
 const EXPIRY_FORMS = 'never, or a time after 2001 with its zone, such as 2031-05-01T12:00:00Z';
 
 /** Parses one of {@link EXPIRY_FORMS}, or the form of the header `Expires`. Undefined for anything else. */
