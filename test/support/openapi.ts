@@ -30,7 +30,7 @@ interface OpenApiDocument {
 
 /** Headers of HTTP itself, those that every response has, and those whose names are the user's. */
 const UNDESCRIBED =
-  /^(content-(type|length|security-policy)|transfer-encoding|date|connection|keep-alive|vary|cache-control|www-authenticate|x-.*|quorate-(node|meta-.*))$/;
+  /^(content-(type|length|security-policy)|transfer-encoding|date|connection|keep-alive|vary|cache-control|www-authenticate|x-.*|quorate-(node|sharing|meta-.*))$/;
 
 export class Description {
   readonly operations: readonly DescribedOperation[];

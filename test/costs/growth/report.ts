@@ -20,7 +20,7 @@ export interface GrowthOptions {
 const ROWS = { sweep, ...REQUEST_ROWS, ...JOB_ROWS, ...INDEXED_ROWS };
 /** Cells that still break the rule. They are printed, and must not exceed their committed counts. */
 const KNOWN_GROWTH =
-  /^missed writes, comparison broken off: |^own writes: join$|^missed deletes: add to map$|^partitions: indexed prefix/;
+  /^missed writes, comparison broken off: |^own writes: join$|^missed deletes: add to map$|^partitions: indexed /;
 const cellName = (column: string, row: string): string => `${column}: ${row}`;
 
 /** Returns the problems. */

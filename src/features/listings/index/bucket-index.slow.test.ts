@@ -1,6 +1,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { beforeAll, expect, it } from 'vitest';
+import type { Actor, Dot } from '../../../core/causality/dot.ts';
 import { decodedObjectKey, objectKey, partition } from '../../../core/ids.ts';
 import { BucketIndex } from './bucket-index.ts';
 
@@ -10,6 +11,7 @@ const gc: () => void = runInNewContext('gc');
 const KEYS = 40_000;
 const ascending = (i: number): string => String(i).padStart(8, '0');
 const scattered = (i: number): string => ascending((i * 7919) % KEYS);
+const dotAt = (i: number): Dot => ({ actor: 1 as Actor, counter: i + 1 });
 const PATH = 'customers/europe/orders/2027/'.repeat(3);
 
 function heapBytes(): number {
@@ -37,7 +39,7 @@ it.each<readonly [string, (i: number) => string]>([
   const keepsEvery = name.includes('deletes') ? 4 : 1;
   const before = heapBytes();
   const index = new BucketIndex('b', 1);
-  for (let i = 0; i < KEYS; i++) index.set(decodedObjectKey(keyAt(i)), partition(0), true);
+  for (let i = 0; i < KEYS; i++) index.set(decodedObjectKey(keyAt(i)), partition(0), true, dotAt(i));
   for (let i = 0; i < KEYS; i++) if (i % keepsEvery > 0) index.set(decodedObjectKey(keyAt(i)), partition(0), false);
   const share = (heapBytes() - before) / index.bytes;
   expect(share).toBeLessThan(1.15);
