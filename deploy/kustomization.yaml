@@ -5,8 +5,10 @@ resources:
   - kubernetes.yaml
   # For a backup every night, change TELL in this file, and add it:
   # - kubernetes-backup.yaml
+  # For a continuous backup:
+  # - kubernetes-follower.yaml
 images:
-  # For the nodes and for the backup job.
+  # For the nodes and for the backups.
   - name: quorate
     newName: quorate
     newTag: latest

@@ -157,6 +157,14 @@ groups:
         annotations:
           summary: '{{ or $labels.node $labels.instance }} has found lost or altered data on its disk in the last hour.'
 
+  - name: quorate-backups
+    rules:
+      - alert: QuorateFollowerStopped
+        expr: max_over_time(quorate_follower_lag_seconds[10m]) > 300
+        labels: { severity: warning }
+        annotations:
+          summary: The continuous backup does not cover {{ or $labels.node $labels.instance }}.
+
   - name: quorate-clocks
     rules:
       - alert: QuorateClockSkewed

@@ -264,7 +264,20 @@ describe('kubernetes-backup.yaml', () => {
   });
 });
 
+it('kubernetes-follower.yaml keeps its folder in its claim, and finds the cluster as the backup job does', () => {
+  const [{ spec }] = manifestsIn('deploy/kubernetes-follower.yaml');
+  const [follower] = spec.template.spec.containers;
+  const [job] = manifestsIn('deploy/kubernetes-backup.yaml')[0].spec.jobTemplate.spec.template.spec.containers;
+  const settingsOf = ({ env }: Manifest) => env.filter(({ name }: Manifest) => name.startsWith('QUORATE_'));
+  expect([settingsOf(follower), follower.volumeMounts]).toEqual([settingsOf(job), job.volumeMounts]);
+  const [{ name, mountPath }] = follower.volumeMounts;
+  expect(spec.volumeClaimTemplates[0].metadata.name).toBe(name);
+  expect(follower.args.slice(0, 3)).toEqual(['backup', `${mountPath}/continuous`, '--follow']);
+});
+
 describe('the units of systemd', () => {
+  const SERVICES = ['quorate.service', 'quorate-backup.service', 'quorate-follower.service'];
+
   it('do not restart a node where that cannot help', () => {
     const { text } = projectFile('deploy/quorate.service');
     expect(text).toMatch(/^Restart=on-failure$/m);
@@ -273,7 +286,7 @@ describe('the units of systemd', () => {
 
   const hasSystemd = spawnSync('systemd-analyze', ['--version']).status === 0;
 
-  it.runIf(hasSystemd).each(['quorate.service', 'quorate-backup.service'])('confine %s', (name) => {
+  it.runIf(hasSystemd).each(SERVICES)('confine %s', (name) => {
     const args = ['security', '--offline=true', join(ROOT, 'deploy', name)];
     const exposure = /exposure level for \S+: ([\d.]+)/.exec(
       execFileSync('systemd-analyze', args, { encoding: 'utf8' }),
@@ -283,7 +296,7 @@ describe('the units of systemd', () => {
 
   it.runIf(hasSystemd)('are what systemd understands', () => {
     const place = mkdtempSync(join(tmpdir(), 'quorate-units-'));
-    const files = ['quorate.service', 'quorate-backup.service', 'quorate-backup.timer'].map((name) => {
+    const files = [...SERVICES, 'quorate-backup.timer'].map((name) => {
       // It also looks whether the program is there.
       writeFileSync(join(place, name), projectFile(`deploy/${name}`).text.replace('/usr/bin/node', process.execPath));
       return join(place, name);

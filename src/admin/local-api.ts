@@ -75,6 +75,7 @@ export class LocalApi implements NodeApi {
     private readonly incoming: () => readonly IncomingTransfer[],
     readonly feeds: NodeApi['feeds'],
     readonly watch: NodeApi['watch'],
+    follower: HealthContext['follower'],
     private readonly security?: PeerSecurity,
     program?: ProcessPort,
   ) {
@@ -84,7 +85,7 @@ export class LocalApi implements NodeApi {
     this.sources = { node: deps, membership, requestsPerS, startedMs: deps.clock.monotonicMs(), program };
     this.predictions = new QuorumPredictions(deps);
     this.members = new SeenMembers(deps, membership);
-    this.context = { node: deps, membership, members: this.members, requests: this.requests };
+    this.context = { node: deps, membership, members: this.members, requests: this.requests, follower };
     this.readiness = new Readiness(this.context);
     this.changes = new LocalChanges(deps, membership, this.members, incoming);
   }

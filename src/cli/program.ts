@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { addApi } from './admin/api-command.ts';
 import { addBucket } from './admin/bucket-command.ts';
 import { addBuckets } from './admin/buckets-command.ts';
@@ -14,11 +14,13 @@ import { addCatchUp } from './catch-up-command.ts';
 import { addClusterCommands, addDataCommands } from './data/client-commands.ts';
 import { addCrdtCommands } from './data/crdt-commands.ts';
 import type { ExitWith } from './exit-codes.ts';
-import { count } from './option-values.ts';
+import { AT_HELP, time } from './follow/time-option.ts';
+import { count, durationMs } from './option-values.ts';
 import { remote } from './remote-command.ts';
 import type { InitOptions } from './start/init-command.ts';
 import type { StartOptions } from './start/start-command.ts';
 import { type CliDeps, startProgram } from './start-program.ts';
+import type { UndoOptions } from './undo/undo-command.ts';
 
 export function allCommands(deps: CliDeps, exitWith: ExitWith): Command {
   const program = startProgram(deps, exitWith);
@@ -102,9 +104,24 @@ function addBackup(program: Command, exitWith: ExitWith): void {
     program,
     'backup',
     'copy the cluster, or the node of --node or --url, to a folder; exit with 9 if data is missing',
+    { unless: 'moments' },
   )
     .argument('<folder>', 'the target folder, which must be new or empty')
     .option('--all', 'copy all nodes, also with --node or --url')
+    .option('--follow', 'keep a continuous backup of the cluster in the folder, until Ctrl-C')
+    .option('--keep <duration>', 'with --follow: how far back it must reach; default: 7d', durationMs)
+    .addOption(
+      new Option('--moments', 'list the times that a continuous backup covers; exit with 9 if it is behind').conflicts([
+        'follow',
+        'unfollow',
+        'url',
+        'node',
+        'config',
+      ]),
+    )
+    .addOption(
+      new Option('--unfollow', 'tell the nodes that the continuous backup has ended for good').conflicts('follow'),
+    )
     .action(
       exitWith(async (folder: string, options: BackupOptions) =>
         (await import('./backup/backup-command.ts')).backup(folder, options),
@@ -116,12 +133,27 @@ function addBackup(program: Command, exitWith: ExitWith): void {
     .argument('<backup...>', 'folders that `quorate backup` created')
     .option('--data <folder>', 'restore one node, into this data folder')
     .option('--new-cluster <folder>', 'restore a whole cluster, with the data folders of all nodes in this folder')
+    .option('--at <time>', AT_HELP, time)
     .option('--partitions <count>', 'with --new-cluster: give it more partitions than it had', count)
     .option('--accept-loss', 'with --new-cluster: restore even if some partitions are complete in no backup')
     .option('--without-tokens', 'with --new-cluster: remove all tokens, including any revoked since the backup')
     .action(
       exitWith(async (backups: readonly string[], options: RestoreOptions) =>
         (await import('./backup/restore-command.ts')).restore(backups, options),
+      ),
+    );
+  remote(program, 'undo', 'plan how to put back what has changed in a bucket between two times; with --yes, do it')
+    .argument('<bucket>')
+    .requiredOption('--from <folder>', 'the folder of `quorate backup --follow`')
+    .requiredOption('--since <time>', 'the moment to go back to, such as 2030-05-01T12:00:00Z or 10m (ago)', time)
+    .option('--until <time>', 'keys that have changed after this are left alone; default: now', time)
+    .option('--prefix <prefix>', 'only keys with this prefix')
+    .option('--except <file>', 'leave alone the keys that begin with any line of this file')
+    .option('--list', 'list the keys')
+    .option('--yes', 'write; needs --since and --until as the plan prints them')
+    .action(
+      exitWith(async (bucket: string, options: UndoOptions) =>
+        (await import('./undo/undo-command.ts')).undo(bucket, options),
       ),
     );
 }

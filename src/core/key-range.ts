@@ -31,6 +31,9 @@ export function bucketOfRange({ from, to }: KeyRange): string | undefined {
   return bucket !== undefined && compareKeys(to, `${bucket}\x01`) <= 0 ? bucket : undefined;
 }
 
+export const isInRange = ({ from, to }: KeyRange, key: ObjectKey): boolean =>
+  compareKeys(from, key) <= 0 && compareKeys(key, to) < 0;
+
 export const laterKey = (a: ObjectKey, b: ObjectKey): ObjectKey => (compareKeys(a, b) < 0 ? b : a);
 export const earlierKey = (a: ObjectKey, b: ObjectKey): ObjectKey => (compareKeys(a, b) < 0 ? a : b);
 

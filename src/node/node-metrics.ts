@@ -21,6 +21,11 @@ export function registerNodeMetrics(registry: Registry, node: Node, store: Store
   recoveryMetrics(metrics, node);
   storageMetrics(metrics, node, store);
   slownessMetrics(metrics, node);
+  metrics.duration(
+    'follower_lag',
+    'For how long the continuous backup has not covered this node. 0 without one.',
+    () => node.changes.lagMs,
+  );
 }
 
 type Metrics = ReturnType<typeof metricsIn>;

@@ -28,6 +28,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
       repair.antiEntropy.viewChanged();
       features.purge.viewChanged();
       features.quotaPolls.viewChanged();
+      features.changes.viewChanged();
     },
   });
   const replica: ReplicaLayer = createReplicaLayer(base, {
@@ -75,6 +76,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     expiry: repair.expiry,
     recovery: replica.recovery,
     backups: features.backups,
+    changes: features.changes,
     indexes: features.indexes,
     redis: features.redis,
     /** Partitions that this node is fetching to become their owner. */
@@ -86,9 +88,20 @@ function createApi(
   { ports, membership }: NodeBase,
   { deps }: CoordinatorLayer,
   { incoming }: RepairLayer,
-  { keys, feeds: { feeds, watch }, buckets }: Features,
+  { keys, feeds: { feeds, watch }, buckets, changes }: Features,
 ): LocalApi {
-  const api = new LocalApi(keys, deps, membership, buckets, incoming, feeds, watch, ports.security, ports.program);
+  const api = new LocalApi(
+    keys,
+    deps,
+    membership,
+    buckets,
+    incoming,
+    feeds,
+    watch,
+    changes,
+    ports.security,
+    ports.program,
+  );
   api.serve();
   return api;
 }

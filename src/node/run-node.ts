@@ -209,6 +209,7 @@ async function serveClients(
       api: node.api,
       node: id,
       backup: () => node.backups.begin(),
+      changes: node.changes,
       page: readUiFiles(assetUrl('ui/')),
       origins: config.origins,
       hosts: namesOf(config, own),

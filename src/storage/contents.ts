@@ -5,12 +5,12 @@ import { ASCENDING, type KeyOrder } from '../core/key-order.ts';
 import { NO_WEIGHT, type Weight, weightOf } from '../core/reduction/weight.ts';
 import { isTombstoneRecord } from '../core/versions/tombstone.ts';
 import type { OutlineScan, Sequence, StoredKey, StoredObject } from '../platform/contracts/ports.ts';
+import type { ObjectRecord, StoreChange } from '../platform/contracts/store-change.ts';
 import { StoredCounts } from './bucket-counts.ts';
 import { CausalClocks } from './causal-clocks.ts';
 import { LostKeyFinder } from './keys/lost-keys.ts';
 import { verifiedRange } from './keys/verified-range.ts';
 import type { WrittenKeys } from './keys/written-keys.ts';
-import type { LogRecord, ObjectRecord } from './log/log-format.ts';
 import { Memtable } from './memtable.ts';
 import { type KeyedEntry, mergeSorted, NO_ENTRIES } from './merge-sorted.ts';
 import { MetaRecords } from './meta-records.ts';
@@ -116,7 +116,7 @@ export class Contents {
   }
 
   /** Applies a change that is logged as `logged`. Throws and changes nothing if the state table is unreadable. */
-  apply(record: LogRecord, sequence: Sequence, logged: readonly LogRecord[] = [record], weight?: Weight): void {
+  apply(record: StoreChange, sequence: Sequence, logged: readonly StoreChange[] = [record], weight?: Weight): void {
     switch (record.kind) {
       case 'object': {
         const added = logged[0]?.kind === 'splice' ? insertedBytes(logged) : (record.object?.length ?? 0);
@@ -175,14 +175,14 @@ export class Contents {
    * Shortens the record for the log (delta encoding): only the parts of a large object that have changed, if the log has
    * the rest since the last checkpoint. Call it before the change is made.
    */
-  deltaOf(record: ObjectRecord): readonly LogRecord[] {
+  deltaOf(record: ObjectRecord): readonly StoreChange[] {
     const { partition, key, dots, object } = record;
     if (object === undefined || object.length < this.splicedBytes) return [record];
     const row = this.rowOf(partition, key);
     const before = row !== undefined && this.active.owns(row) ? row.peek() : undefined;
     if (before === undefined) return [record];
     const splices = splicesBetween(before, object).map(
-      (splice, i): LogRecord => ({ kind: 'splice', partition, key, dots: i === 0 ? dots : [], ...splice }),
+      (splice, i): StoreChange => ({ kind: 'splice', partition, key, dots: i === 0 ? dots : [], ...splice }),
     );
     return insertedBytes(splices) > object.length / 2 ? [record] : splices;
   }
@@ -391,5 +391,5 @@ function footprintIn(row: Row, key: ObjectKey): Footprint {
   return { region, weight: weight === UNKNOWN_WEIGHT ? weightOf(key, row.peek()) : weight, isUnreadable: false };
 }
 
-const insertedBytes = (records: readonly LogRecord[]): number =>
+const insertedBytes = (records: readonly StoreChange[]): number =>
   records.reduce((bytes, record) => bytes + (record.kind === 'splice' ? record.inserted.length : 0), 0);

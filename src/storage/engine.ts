@@ -12,7 +12,6 @@ import {
   endsWithin,
   type LoggedWrite,
   type LostKeys,
-  type MetaChange,
   type MetaPage,
   type OutlineScan,
   type Recount,
@@ -24,11 +23,11 @@ import {
   type StoreStats,
   type Timer,
 } from '../platform/contracts/ports.ts';
+import type { MetaChange, StoreChange } from '../platform/contracts/store-change.ts';
 import type { Checkpointer } from './checkpoint.ts';
 import type { Contents, ScanMode } from './contents.ts';
 import { isNoSpace } from './disk.ts';
 import type { TableRepair } from './keys/table-repair.ts';
-import type { LogRecord } from './log/log-format.ts';
 import type { WriteAheadLog } from './log/write-ahead-log.ts';
 import type { LogSpace, SpaceMonitor, WatchedStore } from './space-monitor.ts';
 import { storedBytes } from './state/lmdb-file.ts';
@@ -46,6 +45,7 @@ export class StorageEngine implements Store, WatchedStore {
   private timer: Timer | undefined;
   private checkpointing: Promise<void> | undefined;
   private watched: { readonly partition: Partition; readonly changed: (key: ObjectKey) => void } | undefined;
+  private tapped: { readonly since: Sequence; readonly changed: (changes: readonly StoreChange[]) => void } | undefined;
 
   constructor(
     private readonly settings: StoreSettings,
@@ -171,6 +171,14 @@ export class StorageEngine implements Store, WatchedStore {
     };
   }
 
+  tap(changed: (changes: readonly StoreChange[]) => void): () => void {
+    invariant(this.tapped === undefined, 'one tap at a time');
+    this.tapped = { since: this.log.lastSequence, changed };
+    return () => {
+      this.tapped = undefined;
+    };
+  }
+
   meta(key: string): Uint8Array | undefined {
     return this.contents.meta.get(key);
   }
@@ -219,12 +227,14 @@ export class StorageEngine implements Store, WatchedStore {
     return this.change({ kind: 'meta', changes });
   }
 
-  private change(record: LogRecord, logged: readonly LogRecord[] = [record], weight?: Weight): Sequence {
+  private change(record: StoreChange, logged: readonly StoreChange[] = [record], weight?: Weight): Sequence {
     invariant(this.closing === undefined, 'a closed store takes no changes');
     if (this.failure !== undefined) throw this.failure;
     // Memory first: a change that fails, because the state table is unreadable, must not be in the log.
     this.contents.apply(record, this.log.lastSequence + logged.length, logged, weight);
     this.log.append(logged);
+    // Splices refer to a change since the last checkpoint, which the tap may have missed.
+    this.tapped?.changed(this.checkpointer.completed >= this.tapped.since ? logged : [record]);
     this.checkpointLater();
     return this.log.lastSequence;
   }

@@ -1,12 +1,13 @@
 import { DecodeError, tryDecode } from '../core/bytes.ts';
 import { FatalError } from '../platform/contracts/errors.ts';
 import type { LoggedWrite, Sequence } from '../platform/contracts/ports.ts';
+import type { StoreChange } from '../platform/contracts/store-change.ts';
 import { Checkpointer } from './checkpoint.ts';
 import { Contents } from './contents.ts';
 import type { Checksum32, LogSegment } from './devices.ts';
 import { StorageEngine } from './engine.ts';
 import { TableRepair } from './keys/table-repair.ts';
-import { GROUP_MAGIC, groupAt, groupStartsAt, type LogGroup, type LogRecord, recordsOf } from './log/log-format.ts';
+import { GROUP_MAGIC, groupAt, groupStartsAt, type LogGroup, recordsOf } from './log/log-format.ts';
 import { SegmentRing } from './log/segment-ring.ts';
 import { WriteAheadLog } from './log/write-ahead-log.ts';
 import { Prefetcher } from './prefetcher.ts';
@@ -46,7 +47,7 @@ export async function openStore(options: StoreOptions): Promise<StorageEngine> {
   );
   const logged = new LoggedWrites();
   const replayedBytesMax = Math.min(limits.memtableBytesMax, REPLAYED_CHECKPOINTS * limits.checkpointBytes);
-  const take = async (first: Sequence, records: readonly LogRecord[]): Promise<void> => {
+  const take = async (first: Sequence, records: readonly StoreChange[]): Promise<void> => {
     if (prefetcher.isCold)
       await Promise.all(records.map((one) => one.kind === 'object' && contents.prefetch(one.partition, one.key)));
     for (const [i, record] of records.entries()) contents.apply(record, first + i);
@@ -88,7 +89,7 @@ export async function openStore(options: StoreOptions): Promise<StorageEngine> {
 /** The log notes a damaged table as the removal of this record, which never exists. So a checkpoint ends the note. */
 const DAMAGE_NOTE = 'damaged-state';
 
-const isDamageNote = (record: LogRecord): boolean => record.kind === 'meta' && record.changes[0]?.key === DAMAGE_NOTE;
+const isDamageNote = (record: StoreChange): boolean => record.kind === 'meta' && record.changes[0]?.key === DAMAGE_NOTE;
 
 function damageNoter(log: WriteAheadLog, checkpointer: Checkpointer): () => Promise<void> {
   let noted: Sequence = 0;
@@ -139,7 +140,7 @@ async function replayLog(
   { checksum32, logger }: StoreSettings,
   segments: readonly LogSegment[],
   completed: Sequence,
-  take: (first: Sequence, records: readonly LogRecord[]) => Promise<void>,
+  take: (first: Sequence, records: readonly StoreChange[]) => Promise<void>,
   logged: LoggedWrites,
 ): Promise<Replay> {
   let last = completed;
@@ -217,7 +218,7 @@ async function readSegment(segment: LogSegment): Promise<Buffer> {
 
 const READ_BYTES = 1 << 20;
 
-function recordsAt(position: LogPosition, group: LogGroup): readonly LogRecord[] {
+function recordsAt(position: LogPosition, group: LogGroup): readonly StoreChange[] {
   try {
     return recordsOf(group);
   } catch (error) {
@@ -242,7 +243,7 @@ const WRITES_MAX = 262_144;
 class LoggedWrites {
   private writes: LoggedWrite[] = [];
 
-  add(records: readonly LogRecord[]): void {
+  add(records: readonly StoreChange[]): void {
     for (const record of records) {
       if (record.kind !== 'object' && record.kind !== 'splice') continue;
       const { partition, key, dots } = record;

@@ -1,12 +1,7 @@
 /** Delta encoding of large objects, for the log. */
-import { bufferOf } from '../core/bytes.ts';
 
-/** Replaces `removed` bytes at the offset `from`. */
-export interface Splice {
-  readonly from: number;
-  readonly removed: number;
-  readonly inserted: Uint8Array;
-}
+import { bufferOf } from '../core/bytes.ts';
+import type { Splice } from '../platform/contracts/store-change.ts';
 
 /** The limit for one change. It is small, because a replay copies the whole object for each splice. */
 const SPLICES_MAX = 8;

@@ -119,7 +119,7 @@ export function killedAt(step: number, folder: string): Readonly<Record<string, 
 }
 
 /** Where the compiled script is: this file is itself run from its source, or compiled. */
-function compiled(script: string): string {
+export function compiled(script: string): string {
   if (isAbsolute(script)) return script;
   const places = [`../../dist/${script}`, `../../${script}`].map((place) =>
     fileURLToPath(new URL(place, import.meta.url)),

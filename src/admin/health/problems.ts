@@ -27,7 +27,11 @@ export interface HealthContext {
   readonly membership: Membership;
   readonly members: SeenMembers;
   readonly requests: Pick<RequestHistory, 'areMissed' | 'throttled'>;
+  readonly follower: { readonly lagMs: number };
 }
+
+/** A restart of the follower takes less. */
+const FOLLOWER_LAG_MS_MAX = 60_000;
 
 /** A kind of problem. `id`: the affected node. */
 interface ProblemKind<Subject> {
@@ -227,6 +231,13 @@ const OWN: ProblemKinds<HealthContext> = {
     problem: (id) => `the disk of ${id} has damaged records`,
     effect: () => 'other owners serve these keys until they are restored',
     action: (id) => `Start all members, and check the disk of ${id}`,
+  },
+  unfollowed: {
+    applies: ({ follower }) => follower.lagMs > FOLLOWER_LAG_MS_MAX,
+    problem: (id) => `the continuous backup does not cover ${id}`,
+    effect: () => 'mistakes that happen now may be impossible to undo',
+    action: () =>
+      'Start `quorate backup FOLDER --follow`, or look at its output. If it is not wanted, use `--unfollow`',
   },
   'hints-full': {
     applies: ({ node: { hints } }) => hints.bytes >= 0.9 * hints.bytesMax,

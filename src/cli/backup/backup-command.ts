@@ -1,7 +1,10 @@
 import { join } from 'node:path';
+import { FatalError } from '../../platform/contracts/errors.ts';
 import { loadHashes } from '../../platform/system/hash.ts';
 import { makeStateFolders, requireOnly } from '../../storage/state/state-folders.ts';
 import { EXIT } from '../exit-codes.ts';
+import { follow, unfollow } from '../follow/follow-command.ts';
+import { showMoments } from '../follow/moments-command.ts';
 import { interruptible } from '../interruptible.ts';
 import { clientOf, type UrlOptions } from '../remote-command.ts';
 import { targetNodes } from '../target-nodes.ts';
@@ -10,8 +13,15 @@ import { membersWithData } from './backup-coverage.ts';
 import { backupCluster } from './cluster-backup.ts';
 import { backupNode, hasGaps, type NodeBackup, reportBackup } from './node-backup.ts';
 
+/** Each node gets a new base that often. */
+const KEEP_MS_MIN = 10_000;
+
 export interface BackupOptions extends UrlOptions {
   readonly all?: true;
+  readonly follow?: true;
+  readonly keep?: number;
+  readonly moments?: true;
+  readonly unfollow?: true;
 }
 
 /**
@@ -20,6 +30,11 @@ export interface BackupOptions extends UrlOptions {
  * no backup was made.
  */
 export function backup(folder: string, options: BackupOptions): Promise<number> {
+  if (options.keep !== undefined && (!options.follow || options.keep < KEEP_MS_MIN))
+    throw new FatalError('--keep: expected at least 10s, and --follow', EXIT.usage);
+  if (options.follow) return follow(folder, options);
+  if (options.unfollow) return unfollow(folder, options);
+  if (options.moments) return showMoments(folder);
   return options.url.isNodeNamed && !options.all ? backupShare(folder, options) : backupAll(folder, options);
 }
 

@@ -1,7 +1,12 @@
 /** What the backups of a cluster's members have together, and what they lack. */
 import type { RingView } from '../../admin/api.ts';
 import { isMember } from '../../core/cluster/member-status.ts';
-import { coverageOf, type FoundBackup } from '../../features/backups/restored-cluster.ts';
+import {
+  coverageOf,
+  type DescribedCopy,
+  type FoundBackup,
+  latestStateOf,
+} from '../../features/backups/restored-cluster.ts';
 import { countOf } from '../progress.ts';
 import { missingPartitions } from './missing-partitions.ts';
 
@@ -18,10 +23,10 @@ export function membersWithData<Member extends { readonly state: string }>(membe
 }
 
 /** Leaves out the nodes that have left the cluster meanwhile, whose backups `restore` refuses. */
-export function ofCurrentMembers<Backup extends FoundBackup>(backups: readonly Backup[]): readonly Backup[] {
+export function ofCurrentMembers<Backup extends DescribedCopy>(backups: readonly Backup[]): readonly Backup[] {
   return backups.filter(({ identity, metadata }) => {
     const own = metadata.state.members.find(({ id }) => id === identity.node);
-    return own !== undefined && isMember(latestState(backups), own.id, own.number);
+    return own !== undefined && isMember(latestStateOf(backups), own.id, own.number);
   });
 }
 
@@ -31,7 +36,7 @@ export function backupCoverage(
   failures: ReadonlyMap<string, string>,
   ring: RingView,
 ): BackupCoverage {
-  const members = membersWithData(latestState(backups).members).map(({ id }) => id);
+  const members = membersWithData(latestStateOf(backups).members).map(({ id }) => id);
   const absent = members.filter((id) => !backups.some(({ identity }) => identity.node === id));
   const problems = absent.map((id) => `${id} was not backed up: ${failures.get(id) ?? 'it has joined meanwhile'}`);
   if (absent.length > 0) problems.push(`the backup lacks writes that only ${absent.join(', ')} had: take it again`);
@@ -62,8 +67,4 @@ function hasStayed(
   const own = members.find(({ id }) => id === identity.node);
   const isOwner = ownership[partition]?.owners.some((number) => number === own?.number) === true;
   return isOwner && owners.includes(identity.node) && !metadata.catchingUp.includes(partition);
-}
-
-function latestState(backups: readonly FoundBackup[]): FoundBackup['metadata']['state'] {
-  return backups.reduce((a, b) => (b.metadata.appliedIndex > a.metadata.appliedIndex ? b : a)).metadata.state;
 }

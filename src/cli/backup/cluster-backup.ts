@@ -18,7 +18,7 @@ export interface ClusterBackup extends BackupCoverage {
 }
 
 /** All copies share one thread and one disk here, and a node spends at most a quarter of its time on its own. */
-const CONCURRENT_NODES_MAX = 4;
+export const CONCURRENT_NODES_MAX = 4;
 /** A node sends one backup at a time. The command waits about ten minutes for its turn. */
 const BUSY_RETRIES_MAX = 600;
 const BUSY_RETRY_MS = 1000;
@@ -85,7 +85,7 @@ async function backupMembers(
   return { received: members.flatMap(({ id }) => received.get(id) ?? []), failures };
 }
 
-async function backupMember(
+export async function backupMember(
   { id }: Member,
   address: ClusterAddress,
   state: StateTable,

@@ -12,8 +12,11 @@ import { StateFileReader } from '../../storage/state/pages/state-file-reader.ts'
 import { isUnfinished, requireFinished } from '../../storage/state/state-folders.ts';
 import { EXIT } from '../exit-codes.ts';
 
-export interface OpenBackup extends FoundBackup {
+export interface ReadableBackup extends FoundBackup {
   readonly source: BackupReader;
+}
+
+export interface OpenBackup extends ReadableBackup {
   readonly close: () => void;
 }
 
@@ -24,12 +27,15 @@ const DATA_FOLDER = 'the data folder of a node, not a backup';
  * damaged or cannot be read; FatalError (2), if it is not a complete backup.
  */
 export async function* openBackups(folder: string, checksum32: Checksum32): AsyncGenerator<OpenBackup, void> {
-  for (const inner of await backupsIn(folder).catch(blame(folder)))
-    yield await openBackup(inner, checksum32).catch(blame(inner));
+  for (const inner of await backupsIn(folder).catch(blame(folder))) yield await openBackup(inner, checksum32);
 }
 
+/** That of one node. Errors: as {@link openBackups}. */
+export const openBackup = (folder: string, checksum32: Checksum32): Promise<OpenBackup> =>
+  opened(folder, checksum32).catch(blame(folder));
+
 const nameOf = (folder: string): string => `the backup ${folder}`;
-const stateFileOf = (folder: string): string => join(folder, 'state', 'state.mdb');
+export const stateFileOf = (folder: string): string => join(folder, 'state', 'state.mdb');
 const hasState = (folder: string): boolean => existsSync(stateFileOf(folder));
 
 const blame = (folder: string) => (error: unknown) => Promise.reject(named(nameOf(folder), error));
@@ -51,7 +57,7 @@ async function backupsIn(folder: string, depth = 0): Promise<readonly string[]> 
 
 const isOfNode = async (folder: string): Promise<boolean> => hasState(folder) || (await isUnfinished(folder));
 
-async function openBackup(folder: string, checksum32: Checksum32): Promise<OpenBackup> {
+async function opened(folder: string, checksum32: Checksum32): Promise<OpenBackup> {
   await requireFinished(folder);
   if (!hasState(folder)) throw rejection(folder, 'not a backup');
   // If a node was started on a backup, the state file is marked as a backup until the first checkpoint. But the node's

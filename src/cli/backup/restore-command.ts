@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { nodesNamed } from '../../core/cluster/processes.ts';
-import { restoreBackup } from '../../features/backups/backup-transfer.ts';
+import { readThrough, restoreBackup } from '../../features/backups/backup-transfer.ts';
 import { mergeBackups, type RestoreHashes } from '../../features/backups/merged-backups.ts';
 import { restoredCluster } from '../../features/backups/restored-cluster.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
@@ -9,16 +9,20 @@ import { systemRandom } from '../../platform/system/system-random.ts';
 import type { Checksum32 } from '../../storage/devices.ts';
 import { makeStateFolders } from '../../storage/state/state-folders.ts';
 import { EXIT } from '../exit-codes.ts';
+import { isFollowerFolder } from '../follow/follower-folder.ts';
+import type { GivenTime } from '../follow/time-option.ts';
 import { interruptible, type TrackProgress } from '../interruptible.ts';
 import { readableCount } from '../progress.ts';
 import { print, say } from '../terminal.ts';
 import { missingPartitions } from './missing-partitions.ts';
-import { type OpenBackup, openBackups } from './open-backups.ts';
+import type { ReadableBackup } from './open-backups.ts';
 import { restoredTokensNotice } from './restored-tokens.ts';
+import { withBackups } from './with-backups.ts';
 
 export interface RestoreOptions {
   readonly data?: string;
   readonly newCluster?: string;
+  readonly at?: GivenTime;
   readonly partitions?: number | undefined;
   readonly withoutTokens?: boolean;
   readonly acceptLoss?: boolean;
@@ -30,7 +34,7 @@ const ONE_BACKUP =
 /** Creates data folders from backups. Returns the exit code. Errors: FatalError. */
 export async function restore(
   folders: readonly string[],
-  { data, newCluster, partitions, withoutTokens = false, acceptLoss = false }: RestoreOptions,
+  { data, newCluster, at, partitions, withoutTokens = false, acceptLoss = false }: RestoreOptions,
 ): Promise<number> {
   if ((data === undefined) === (newCluster === undefined))
     throw new FatalError('expected --data FOLDER, for one node, or --new-cluster FOLDER, for all', EXIT.usage);
@@ -40,25 +44,38 @@ export async function restore(
     throw new FatalError('--without-tokens is for --new-cluster: a node gets the tokens of its cluster', EXIT.usage);
   if (data !== undefined && acceptLoss)
     throw new FatalError('--accept-loss is for --new-cluster: a node fetches what its backup lacks', EXIT.usage);
+  if (data !== undefined && (at !== undefined || folders.some(isFollowerFolder)))
+    throw new FatalError('a continuous backup is for --new-cluster: a node catches up with its cluster', EXIT.usage);
   const hashes = await loadHashes();
   const { checksum32 } = hashes;
-  const backups: OpenBackup[] = [];
-  try {
-    for (const folder of folders) for await (const backup of openBackups(folder, checksum32)) backups.push(backup);
-    await interruptible((_, track) =>
+  await withBackups(folders, { at }, checksum32, (backups) =>
+    interruptible(async (_, track) =>
       newCluster === undefined
         ? restoreNode(backups, data ?? '', checksum32, track)
-        : restoreCluster(backups, newCluster, hashes, track, { partitions, withoutTokens, acceptLoss }),
-    );
-    return EXIT.ok;
-  } finally {
-    for (const { close } of backups) close();
+        : restoreCluster(await counted(backups, track), newCluster, hashes, track, {
+            partitions,
+            withoutTokens,
+            acceptLoss,
+          }),
+    ),
+  );
+  return EXIT.ok;
+}
+
+/** The totals of a moment are known only once it has been read. */
+async function counted(backups: readonly ReadableBackup[], track: TrackProgress): Promise<readonly ReadableBackup[]> {
+  const all: ReadableBackup[] = [];
+  for (const backup of backups) {
+    const step = track(`${backup.identity.node}: objects checked`, 0);
+    const { objects, highestGrant } = backup.isMoment ? await readThrough(backup.source, step) : backup.metadata;
+    all.push({ ...backup, metadata: { ...backup.metadata, objects, highestGrant } });
   }
+  return all;
 }
 
 /** Restores one node into `data`, or the processes of a machine into `data`, `data.2` and so on. */
 async function restoreNode(
-  backups: readonly OpenBackup[],
+  backups: readonly ReadableBackup[],
   data: string,
   checksum32: Checksum32,
   track: TrackProgress,
@@ -69,7 +86,7 @@ async function restoreNode(
   const { members } = first.metadata.state;
   const processes = nodesNamed(members, node).map(({ id }) => id);
   const nodes = new Set(backups.map(({ identity }) => identity.node));
-  const isBeside = ({ identity }: OpenBackup): boolean =>
+  const isBeside = ({ identity }: ReadableBackup): boolean =>
     identity.clusterId === first.identity.clusterId && processes.includes(identity.node);
   if (nodes.size < backups.length || !backups.slice(1).every(isBeside)) throw new FatalError(ONE_BACKUP, EXIT.usage);
   if (members.length === backups.length)
@@ -78,7 +95,7 @@ async function restoreNode(
       EXIT.usage,
     );
   // `join` drops a slash at the end.
-  const folderOf = ({ identity }: OpenBackup): string => join(data, '.') + identity.node.slice(node.length);
+  const folderOf = ({ identity }: ReadableBackup): string => join(data, '.') + identity.node.slice(node.length);
   await makeStateFolders(backups.map(folderOf), async (states) => {
     for (const [index, backup] of backups.entries()) {
       const [state, step] = [states[index], track(`${folderOf(backup)}: objects restored`, backup.metadata.objects)];
@@ -92,7 +109,7 @@ Start ${node}. It joins cluster ${cluster}, fetches what is newer, and then serv
 }
 
 async function restoreCluster(
-  backups: readonly OpenBackup[],
+  backups: readonly ReadableBackup[],
   parent: string,
   hashes: RestoreHashes,
   track: TrackProgress,
@@ -107,9 +124,9 @@ async function restoreCluster(
   const total = Math.max(...backups.map(({ metadata }) => metadata.objects));
   const step = track(`${parent}: objects restored`, total);
   await makeStateFolders(folders, (states) => {
-    const copies = backups.flatMap(({ source, identity, metadata }, i) => {
+    const copies = backups.flatMap((backup, i) => {
       const target = states[i];
-      return target === undefined ? [] : [{ identity, metadata, source, target }];
+      return target === undefined ? [] : [{ ...backup, target }];
     });
     return mergeBackups(copies, plan, hashes, step);
   });
@@ -129,7 +146,7 @@ Clients must not retry writes that they sent to the old cluster: a retry can cou
 ${restoredTokensNotice(state.access, 'restore')}`);
 }
 
-function describe({ identity, metadata }: OpenBackup, folder: string): string {
+function describe({ identity, metadata }: ReadableBackup, folder: string): string {
   const taken = new Date(metadata.takenMs).toISOString();
   return `${folder}: ${readableCount(metadata.objects)} objects of ${identity.node}, from the backup of ${taken}`;
 }

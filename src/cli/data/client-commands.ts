@@ -7,6 +7,7 @@ import type { QuorateClient } from '../../client/quorate-client.ts';
 import type { ReadResult, WriteResult } from '../../client/values/results.ts';
 import { stringifyExact } from '../../core/text/exact-json.ts';
 import { EXIT, type ExitWith } from '../exit-codes.ts';
+import { AT_HELP, time } from '../follow/time-option.ts';
 import type { LoadOptions } from '../load/load-command.ts';
 import { count, encoding, levelFrom, metaEntry, timeoutMs, trueOrFalse, ttl } from '../option-values.ts';
 import { clientOf, remote, show, type UrlOptions } from '../remote-command.ts';
@@ -106,6 +107,7 @@ export function addDataCommands(program: Command, exitWith: ExitWith): void {
         'config',
       ]),
     )
+    .option('--at <time>', AT_HELP, time)
     .option('--csv', 'export a table for spreadsheets, with the fields of JSON objects as columns')
     .option('--output <file>', 'write to this file, which is created or replaced only once the dump is complete')
     .action(exitWith((bucket: string, options: DumpOptions) => dump(bucket, options)));

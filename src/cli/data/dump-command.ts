@@ -7,6 +7,7 @@ import { bufferOf } from '../../core/bytes.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import { writeAtomically } from '../../storage/atomic-file.ts';
 import { EXIT } from '../exit-codes.ts';
+import type { GivenTime } from '../follow/time-option.ts';
 import { rateText } from '../progress.ts';
 import type { UrlOptions } from '../remote-command.ts';
 import { forTerminal, LiveLines, print, say } from '../terminal.ts';
@@ -22,6 +23,7 @@ export interface DumpOptions extends Pick<UrlOptions, 'url'> {
   readonly csv?: true;
   /** The folder of a backup to read. There is no `url` then. */
   readonly from?: string;
+  readonly at?: GivenTime;
   /** The file to create or replace. Default: stdout. */
   readonly output?: string;
 }
@@ -36,9 +38,11 @@ type Write = (content: string | Uint8Array) => Promise<boolean>;
 export async function dump(bucket: string, options: DumpOptions): Promise<number> {
   const { url, prefix, from } = options;
   const dumpFrom = (source: DumpSource): Promise<number> => dumpSource(source, bucket, options);
+  if (from === undefined && options.at !== undefined)
+    throw new FatalError('--at: expected --from with the folder of a continuous backup', EXIT.usage);
   if (from === undefined) return dumpFrom(clusterSource(await bulkClientOf(url), bucket, prefix));
   const { withBackupSource } = await import('./dump-from-backup.ts');
-  return withBackupSource(from, bucket, prefix, dumpFrom);
+  return withBackupSource(from, bucket, options, dumpFrom);
 }
 
 async function dumpSource(source: DumpSource, bucket: string, options: DumpOptions): Promise<number> {

@@ -17,8 +17,9 @@ import { isoDate } from '../../platform/encoding/date-text.ts';
 import { loadHashes } from '../../platform/system/hash.ts';
 import { siblingJson } from '../../replication/coordinator/sibling-json.ts';
 import { missingPartitions } from '../backup/missing-partitions.ts';
-import { type OpenBackup, openBackups } from '../backup/open-backups.ts';
+import { withBackups } from '../backup/with-backups.ts';
 import { EXIT } from '../exit-codes.ts';
+import type { GivenTime } from '../follow/time-option.ts';
 import { say } from '../terminal.ts';
 import type { DumpSource } from './dump-source.ts';
 import { unknownBucket } from './empty-dump.ts';
@@ -33,25 +34,21 @@ const MINORITY = 'without a majority of their owners, some keys may be missing o
 export async function withBackupSource<T>(
   folder: string,
   bucket: string,
-  prefix: string | undefined,
+  { prefix, at }: { readonly prefix?: string; readonly at?: GivenTime },
   work: (source: DumpSource) => Promise<T>,
 ): Promise<T> {
   const { checksum32 } = await loadHashes();
-  const backups: OpenBackup[] = [];
-  try {
-    for await (const backup of openBackups(folder, checksum32)) backups.push(backup);
+  return withBackups([folder], { at, range: keyRange(bucket, { prefix }) }, checksum32, (backups) => {
     const missing = missingPartitions(backups);
     if (missing !== undefined)
       throw new FatalError(`${missing}: expected --from with the backup of the whole cluster`, EXIT.incomplete);
     for (const { identity, metadata } of backups)
       for (const gap of metadata.gaps) say(`the backup of ${identity.node}: ${gap}`);
-    const { hasMajorities } = coverageOf(backups);
+    const hasMajorities = backups.some(({ isMoment }) => isMoment) || coverageOf(backups).hasMajorities;
     if (!hasMajorities)
       say(`${folder} has only ${backups.map(({ identity }) => identity.node).join(', ')}: ${MINORITY}`);
-    return await work(new BackupSource(new BackedUpKeys(backups), hasMajorities, bucket, prefix));
-  } finally {
-    for (const { close } of backups) close();
-  }
+    return work(new BackupSource(new BackedUpKeys(backups), hasMajorities, bucket, prefix));
+  });
 }
 
 class BackupSource implements DumpSource {
@@ -86,19 +83,7 @@ class BackupSource implements DumpSource {
 
   async *pieces(name: string): AsyncGenerator<ReadPiece, void> {
     const key = objectKey(this.bucket, name);
-    for (const { siblings, pages } of this.keys.keysIn({ from: key, to: keyAfter(key) })) {
-      const [head] = siblings;
-      const value = head && valueIn(head, pages);
-      if (value === undefined || value.type === 'string') return;
-      const expiresMs = keyExpiryOf(value, head?.expiresMs);
-      for (let position = 0; position < sizeOf(value); ) {
-        const piece = pieceAt(value, position);
-        position += sizeOf(piece);
-        const { contentType, value: json } = plainValue(piece);
-        const members: unknown = JSON.parse(bufferOf(json).toString());
-        yield { contentType, members, ...(expiresMs !== undefined && { expires: isoDate(expiresMs) }) };
-      }
-    }
+    for (const found of this.keys.keysIn({ from: key, to: keyAfter(key) })) yield* piecesOf(found);
   }
 
   async requireBucket(): Promise<void> {
@@ -113,7 +98,21 @@ async function withWholeValue(found: BackedUpKey, pages: BackedUpKey['pages'] & 
   return { ...found, siblings: await Promise.all(found.siblings.map((head) => shownValue(head, pages, 0))) };
 }
 
-function lineOf({ key, siblings }: BackedUpKey): string {
+/** Nothing, unless the key has a collection. */
+export function* piecesOf({ siblings: [head], pages }: BackedUpKey): Generator<ReadPiece, void> {
+  const value = head && valueIn(head, pages);
+  if (value === undefined || value.type === 'string') return;
+  const expiresMs = keyExpiryOf(value, head?.expiresMs);
+  for (let position = 0; position < sizeOf(value); ) {
+    const piece = pieceAt(value, position);
+    position += sizeOf(piece);
+    const { contentType, value: json } = plainValue(piece);
+    const members: unknown = JSON.parse(bufferOf(json).toString());
+    yield { contentType, members, ...(expiresMs !== undefined && { expires: isoDate(expiresMs) }) };
+  }
+}
+
+export function lineOf({ key, siblings }: BackedUpKey): string {
   const context = siblings[0]?.fencingToken === undefined ? undefined : '';
   return `${stringifyExact({ key: keyOf(key), context, siblings: siblings.map(siblingJson) })}\n`;
 }

@@ -6,7 +6,7 @@
  * 3. A dump without keys has one line with only that field.
  */
 import { bufferOf } from '../../core/bytes.ts';
-import type { BucketRecord } from '../../core/cluster/bucket-properties.ts';
+import type { BucketProperties, BucketRecord } from '../../core/cluster/bucket-properties.ts';
 
 /**
  * Returns a function that adds the properties to the lines of one dump. Pass it all lines in order, any number of whole
@@ -35,7 +35,8 @@ export function propertiesLine(record: BucketRecord): string {
   return json === '{}' ? '' : `{"bucket":${json}${LINE_END}`;
 }
 
-function dumpedProperties({ conflict, ttl, r, w, writeR, sloppy, valueBytes, quotaBytes }: BucketRecord) {
+export function dumpedProperties(properties: BucketRecord | BucketProperties) {
+  const { conflict, ttl, r, w, writeR, sloppy, valueBytes, quotaBytes } = properties;
   return {
     conflict: conflict === 'refuse' ? 'linearizable' : conflict,
     ttl,

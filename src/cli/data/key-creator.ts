@@ -31,12 +31,24 @@ export class KeyCreator {
     const context = await this.contextIfMissing(key);
     if (context === undefined) return false;
     try {
+      return await this.write(key, context);
+    } catch (error) {
+      if (hasCode(error, 'wrong-type') && (await this.contextIfMissing(key)) === undefined) return false;
+      throw error;
+    }
+  }
+
+  /**
+   * Writes with the context of a read. False if that condition has failed. `operationKey`: the idempotency key, if the
+   * write is an operation. Errors: ClientError.
+   */
+  async write(key: NamedKey, context: string, operationKey: string = randomUUID()): Promise<boolean> {
+    try {
       if (key.merged === undefined) await this.putAll(key, key.versions, context);
-      else await this.operate(key, key.merged, context);
+      else await this.operate(key, key.merged, context, operationKey);
       return true;
     } catch (error) {
       if (hasCode(error, 'precondition-failed')) return false;
-      if (hasCode(error, 'wrong-type') && (await this.contextIfMissing(key)) === undefined) return false;
       throw error;
     }
   }
@@ -63,7 +75,7 @@ export class KeyCreator {
     }
   }
 
-  private async operate(named: NamedKey, merged: DumpedCrdt, context: string): Promise<void> {
+  private async operate(named: NamedKey, merged: DumpedCrdt, context: string, idempotencyKey: string): Promise<void> {
     const { client, bucket, options } = this;
     const { key, name } = named;
     const { type, operation, ttl, expires } = merged;
@@ -73,7 +85,7 @@ export class KeyCreator {
       const value = String(fieldsOf(operation).increment);
       return this.putAll(named, [{ value, contentType: COUNTER_TYPE, meta: undefined, ttl, expires }], context);
     }
-    const fields = { ttl, expires, context: isLinearizable ? undefined : context, idempotencyKey: randomUUID() };
+    const fields = { ttl, expires, context: isLinearizable ? undefined : context, idempotencyKey };
     try {
       await this.retries.run(name, () =>
         client.merged(type, bucket, key).operate(operation, { ...options, ...fields }),

@@ -53,13 +53,18 @@ export class PieceWrites {
         if (version !== undefined && this.ifAbsent) this.etags.set(key, version);
       } catch (cause) {
         if (!hasCode(cause, 'precondition-failed')) throw cause;
-        if (ifAbsent) return false;
+        if (number === 1) return false;
         throw new Error(`${JSON.stringify(key)} was changed while its pieces were loaded`, { cause });
       }
       if (isLast) this.forget(key);
       else this.next.set(key, number + 1);
       return true;
     };
+  }
+
+  /** With `ifAbsent`: the first piece requires this version of the key instead. */
+  expect(key: string, etag: string): void {
+    this.etags.set(key, etag);
   }
 
   /** Whether `ifAbsent` has stored some pieces of the key, but not the last. */

@@ -18,7 +18,8 @@ interface Noted {
 }
 
 const QUORUMS: readonly string[] = ['r', 'w', 'writeR'];
-const LIMITS: readonly string[] = ['valueBytes', 'quotaBytes'];
+/** They are set after the keys. */
+export const LIMITS: readonly string[] = ['valueBytes', 'quotaBytes'];
 
 interface Outcome {
   /** The bucket's own properties afterwards, with the limits that it will get. */

@@ -218,7 +218,7 @@ async function isInCluster(url: string, cluster: ClusterView, credentials?: Cred
   }
 }
 
-const transportTo = (urls: readonly string[], credentials?: Credentials): Transport =>
+export const transportTo = (urls: readonly string[], credentials?: Credentials): Transport =>
   new Transport(new FixedOrder(urls, readyCheck(credentials)), credentials);
 
 async function get(transport: Transport, target: string, deadlineMs = DEADLINE_MS): Promise<NodeResponse> {

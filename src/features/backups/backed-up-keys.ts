@@ -1,6 +1,7 @@
 import sortedBtree from 'sorted-btree';
 import { type Container, encodeContainer } from '../../core/causality/container.ts';
-import { type DotSet, EMPTY_DOTS, union } from '../../core/causality/dot-set.ts';
+import type { Dot } from '../../core/causality/dot.ts';
+import { type DotSet, EMPTY_DOTS, hasDot, union } from '../../core/causality/dot-set.ts';
 import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
 import type { ClusterState } from '../../core/cluster/cluster-state.ts';
 import { compareKeys, keyOf, type ObjectKey, type Partition, partition as partitionAt } from '../../core/ids.ts';
@@ -25,6 +26,7 @@ import {
 import { pageIn } from '../collections/pages/page-store.ts';
 import type { ShownPages } from '../collections/pages/whole-value.ts';
 import { type BackupReader, readable } from './backup-reader.ts';
+import { votesAmong } from './changes/votes.ts';
 import { Contribution, type Copy, mergeCopies } from './merged-copies.ts';
 import { type FoundBackup, latestOf } from './restored-cluster.ts';
 
@@ -70,6 +72,7 @@ export class BackedUpKeys {
   private readonly takenMs: number;
   /** For each partition. */
   private readonly replicas: readonly Replica[][];
+  private readonly votes: readonly number[];
   private readonly backups: readonly (Pick<Replica, 'source' | 'contribution'> & FoundBackup)[];
 
   /** Errors: FatalError (2), if the backups are not of one cluster. */
@@ -77,6 +80,7 @@ export class BackedUpKeys {
     const { state } = latestOf(backups).metadata;
     this.state = state;
     this.takenMs = takenMsOf(backups);
+    this.votes = votesAmong(backups);
     this.backups = backups.map((one) => ({ ...one, contribution: new Contribution(state, one.metadata.copiedIn) }));
     this.replicas = state.ownership.map(() => []);
     for (const { source, contribution } of this.backups) {
@@ -114,10 +118,16 @@ export class BackedUpKeys {
       const [key, positions] = first;
       next.delete(key);
       const { partition, copies } = copiesAt(positions, replicas);
-      const found = this.shown(partition, key, mergeCopies(this.state, key, copies, clocks[partition] ?? EMPTY_DOTS));
+      const merged = mergeCopies(this.state, key, copies, clocks[partition] ?? EMPTY_DOTS, this.votes[partition]);
+      const found = this.shown(partition, key, merged);
       if (found !== undefined) yield found;
       for (const { cursor } of positions) advance(cursor);
     }
+  }
+
+  /** Whether any owner had seen the write. */
+  hasSeen(partition: Partition, dot: Dot): boolean {
+    return this.replicas[partition]?.some(({ causalClock }) => hasDot(causalClock, dot)) === true;
   }
 
   private *hintsIn({ from, to }: KeyRange): Generator<Cursor, void> {

@@ -12,11 +12,13 @@ export interface VerifiedEntry extends StateEntry {
   readonly stored: Uint8Array;
 }
 
+export type StoredEntries = Pick<StateFileReader, 'get' | 'range'> & { entries(): Iterable<StateEntry> };
+
 /** Reads a backup, and checks each record. Errors of all methods: FatalError, if it is damaged or cannot be read. */
 export class BackupReader {
   /** `name`: what errors call the backup, such as `the backup nightly/n2`. */
   constructor(
-    private readonly stored: Pick<StateFileReader, 'get' | 'range'> & { entries(): Iterable<StateEntry> },
+    readonly stored: StoredEntries,
     private readonly checksum32: Checksum32,
     readonly name: string,
   ) {}
@@ -34,10 +36,13 @@ export class BackupReader {
   }
 
   meta(name: string): Uint8Array | undefined {
+    return this.get(metaStateKey(name), ` (record ${name})`);
+  }
+
+  get(key: Uint8Array, where = ''): Uint8Array | undefined {
     return readable(this.name, () => {
-      const key = metaStateKey(name);
       const value = this.stored.get(key);
-      return value && this.verified({ key, value }, ` (record ${name})`).value;
+      return value && this.verified({ key, value }, where).value;
     });
   }
 

@@ -10,7 +10,8 @@ import {
   partition,
 } from '../../core/ids.ts';
 import { StoreError } from '../../platform/contracts/errors.ts';
-import { type MetaChange, sleep } from '../../platform/contracts/ports.ts';
+import { sleep } from '../../platform/contracts/ports.ts';
+import type { MetaChange, ObjectRecord, StoreChange } from '../../platform/contracts/store-change.ts';
 import { CatchUp } from '../../replication/membership/joining/catch-up.ts';
 import { foundersRecord } from '../../replication/membership/joining/data-folder.ts';
 import type { MembershipView } from '../../replication/membership/membership-view.ts';
@@ -22,7 +23,6 @@ import { storeErrorOf } from '../../replication/replica/partition/record-errors.
 import type { Checksum32 } from '../../storage/devices.ts';
 import { BACKUP, identityRecord, storedIdentity } from '../../storage/folder-format/identity.ts';
 import { isLastPage } from '../../storage/last-page.ts';
-import type { LogRecord, ObjectRecord } from '../../storage/log/log-format.ts';
 import { encodeMetadata, FrameWriter } from './backup-stream.ts';
 import { PageAudit } from './page-audit.ts';
 
@@ -56,10 +56,10 @@ const REPAIR_WAITS_MAX = 60;
 const REPAIR_WAIT_MS = 500;
 const NAMED_KEYS_MAX = 20;
 
-type Step = readonly LogRecord[] | 'awaiting-repair' | Promise<void>;
+type Step = readonly StoreChange[] | 'awaiting-repair' | Promise<void>;
 
 /** Sent in a step without records, so that the connection is never idle for long. */
-const NO_CHANGE: LogRecord = { kind: 'meta', changes: [] };
+const NO_CHANGE: StoreChange = { kind: 'meta', changes: [] };
 
 /** The paged values that one backup could not copy with all their pages. */
 class IncompleteValues {
@@ -162,7 +162,7 @@ export class BackupSource {
   }
 
   /** Sends the hints that exist now, except those that are delivered before they are read. */
-  private *hints(since: Epoch): Generator<readonly LogRecord[], void> {
+  private *hints(since: Epoch): Generator<readonly StoreChange[], void> {
     const { hints } = this.deps;
     let changes: MetaChange[] = [];
     let bytes = 0;

@@ -15,12 +15,12 @@ import type { CopyEpochs } from '../../core/cluster/bucket-deletion.ts';
 import type { ClusterState } from '../../core/cluster/cluster-state.ts';
 import { epoch, type Partition, partition } from '../../core/ids.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
-import type { MetaChange } from '../../platform/contracts/ports.ts';
+import type { MetaChange, StoreChange } from '../../platform/contracts/store-change.ts';
 import { pack, unpack } from '../../platform/encoding/message-pack.ts';
 import { decodeState, encodeState } from '../../replication/membership/raft-group/command-codec.ts';
 import type { Checksum32 } from '../../storage/devices.ts';
 import { BACKUP } from '../../storage/folder-format/identity.ts';
-import { GroupBuffer, groupAt, type LogRecord, recordsOf } from '../../storage/log/log-format.ts';
+import { GroupBuffer, groupAt, recordsOf } from '../../storage/log/log-format.ts';
 
 const LENGTH_BYTES = 4;
 const FAILED = 'failed';
@@ -32,7 +32,7 @@ export class FrameWriter {
   constructor(private readonly checksum32: Checksum32) {}
 
   /** `records` must not be empty. */
-  frame(records: readonly LogRecord[]): Uint8Array {
+  frame(records: readonly StoreChange[]): Uint8Array {
     this.group.restart(this.next);
     for (const record of records) this.group.add(record);
     this.next = this.group.last + 1;
@@ -56,7 +56,7 @@ export class FrameWriter {
 export async function* framesIn(
   chunks: AsyncIterable<Uint8Array>,
   checksum32: Checksum32,
-): AsyncGenerator<readonly LogRecord[], void> {
+): AsyncGenerator<readonly StoreChange[], void> {
   let buffers: Uint8Array[] = [];
   let length = 0;
   let needed = LENGTH_BYTES;
@@ -82,7 +82,7 @@ export async function* framesIn(
 }
 
 /** The records that end a complete backup, if this is its last frame. Errors: FatalError, if the node has failed. */
-export function endOf([record]: readonly LogRecord[]): readonly MetaChange[] | undefined {
+export function endOf([record]: readonly StoreChange[]): readonly MetaChange[] | undefined {
   if (record?.kind !== 'meta') return undefined;
   const failure = record.changes.find(({ key }) => key === FAILED)?.value;
   if (failure !== undefined) throw brokenOff(Buffer.from(failure).toString());

@@ -3,10 +3,9 @@ import { decodeContainer } from '../../core/causality/container.ts';
 import { actorIncarnation, type Dot } from '../../core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, hasDot } from '../../core/causality/dot-set.ts';
 import type { Partition } from '../../core/ids.ts';
-import type { MetaChange } from '../../platform/contracts/ports.ts';
+import type { MetaChange, StoreChange } from '../../platform/contracts/store-change.ts';
 import { decodeHint, HINTS } from '../../replication/replica/hints/hint-format.ts';
 import type { Checksum32, StateEntry, StateTable, StateWrite } from '../../storage/devices.ts';
-import type { LogRecord } from '../../storage/log/log-format.ts';
 import {
   clockKey,
   clockValue,
@@ -42,7 +41,7 @@ export class BackupTable {
   ) {}
 
   /** Writes the records of a frame. {@link BackupTable.flush} must follow the last one. */
-  async take(records: readonly LogRecord[]): Promise<void> {
+  async take(records: readonly StoreChange[]): Promise<void> {
     for (const record of records) {
       if (record.kind === 'meta') this.putMeta(record.changes);
       else if (record.kind === 'object') this.put(objectStateKey(record.partition, record.key), record.object);

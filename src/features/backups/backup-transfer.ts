@@ -1,6 +1,6 @@
 import { DecodeError } from '../../core/bytes.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
-import type { MetaChange } from '../../platform/contracts/ports.ts';
+import type { MetaChange } from '../../platform/contracts/store-change.ts';
 import { pack } from '../../platform/encoding/message-pack.ts';
 import { CatchUp } from '../../replication/membership/joining/catch-up.ts';
 import type { Checksum32, StateTable } from '../../storage/devices.ts';
@@ -96,7 +96,8 @@ export function requireComplete({ name }: BackupReader, { objects }: BackupTotal
     throw damagedBackup(name, `it has ${objects} objects, expected ${metadata.objects}`);
 }
 
-async function readThrough(
+/** Verifies every record, and counts. Errors: FatalError. */
+export async function readThrough(
   source: BackupReader,
   step: Step,
   take: (entries: readonly VerifiedEntry[]) => Promise<void> = () => Promise.resolve(),

@@ -8,6 +8,7 @@ import { clockValue, isBefore, parseStateKey, withChecksum } from '../../storage
 import type { BackupReader } from './backup-reader.ts';
 import { BackupTable, BackupVerifier } from './backup-table.ts';
 import { requireComplete, type Step } from './backup-transfer.ts';
+import { votesAmong } from './changes/votes.ts';
 import { Contribution, type Copy, mergeCopies } from './merged-copies.ts';
 import type { FoundBackup, RestoredCluster } from './restored-cluster.ts';
 import { SplitPartitions } from './split-partitions.ts';
@@ -49,6 +50,7 @@ export async function mergeBackups(
     }
   };
   const holders = (partition: Partition) => inputs.filter((input) => input.holds(partition));
+  const votes = votesAmong(folders);
   let keys = 0;
   for (let key = firstKey(inputs); key !== undefined; key = firstKey(inputs)) {
     const parsed = parseStateKey(key);
@@ -63,7 +65,8 @@ export async function mergeBackups(
       const copies = inputs
         .map((input, i) => input.copyOf(parsed.partition, parsed.key, values[i]))
         .filter((copy) => copy !== undefined);
-      const merged = mergeCopies(plan.state, parsed.key, copies, clocks.get(parsed.partition) ?? EMPTY_DOTS);
+      const causalClock = clocks.get(parsed.partition) ?? EMPTY_DOTS;
+      const merged = mergeCopies(plan.state, parsed.key, copies, causalClock, votes[parsed.partition]);
       if (!isEmptyContainer(merged)) put(holders(parsed.partition), key, encodeContainer(merged));
     }
     const full = inputs.filter(({ target }) => target.isFull);

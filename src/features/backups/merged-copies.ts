@@ -1,4 +1,5 @@
 /** The merge of what several backups have of one key. */
+
 import { tryDecode } from '../../core/bytes.ts';
 import {
   type Container,
@@ -15,7 +16,9 @@ import type { ClusterState } from '../../core/cluster/cluster-state.ts';
 import { bucketOf, type ObjectKey, type Partition } from '../../core/ids.ts';
 import { isPageKey, ownerKeyOf } from '../../core/pages/page-keys.ts';
 import { withSharedTouches } from '../../core/races/shared-touches.ts';
+import { acceptedIn } from '../../core/reduction/linearizable.ts';
 import { reduce } from '../../core/reduction/reduction.ts';
+import { ballotTimestampOf } from '../../core/versions/encoded-version.ts';
 import { predateBucket } from '../../replication/replica/deleted-buckets.ts';
 
 /** What one backup has of a key, with the clock of its partition. */
@@ -26,7 +29,7 @@ export interface Copy {
 
 /**
  * Merges and reduces the copies of a key as a replica does (rule one-merge). `causalClock` is the union of the clocks
- * of all backups.
+ * of all backups. `votes`: see `votesOf`.
  *
  * The settings in a backup may be outdated, so nothing is dropped by LWW or by expiry. The restored owners do that, and
  * delete the losers of racing puts, which takes a write.
@@ -36,8 +39,9 @@ export function mergeCopies(
   key: ObjectKey,
   copies: readonly Copy[],
   causalClock: DotSet,
+  votes = 1,
 ): Container {
-  const { siblings, context } = isPageKey(key) ? anyPage(copies) : strip(joined(copies), causalClock);
+  const { siblings, context } = isPageKey(key) ? anyPage(copies) : strip(joined(copies, votes), causalClock);
   const isLww = (): boolean => state.buckets.get(bucketOf(key))?.conflict === 'lww';
   // One malformed version must not prevent the restore of all other keys.
   const reduced = tryDecode(() => reduce(withSharedTouches(siblings, siblings, isLww), NO_TIMESTAMP)) ?? siblings;
@@ -54,14 +58,25 @@ function anyPage(copies: readonly Copy[]): Container {
   return { siblings: stored.find((siblings) => siblings.length > 0) ?? [], context: EMPTY_DOTS };
 }
 
-function joined(copies: readonly Copy[]): Container {
+function joined(copies: readonly Copy[], votes: number): Container {
   const first = copies[0]?.value;
   // Most keys are equal in all backups.
   if (first !== undefined && copies.every(({ value }) => value !== undefined && Buffer.compare(value, first) === 0))
     return decodeContainer(first);
-  return copies
+  return withoutUnchosen(copies, votes)
     .map(({ value, causalClock }) => fill(value ? decodeContainer(value) : EMPTY_CONTAINER, causalClock))
     .reduce(merge, EMPTY_CONTAINER);
+}
+
+/** Leaves out the copies of a linearizable key whose ballot too few owners have reached: no client could read them. */
+function withoutUnchosen(copies: readonly Copy[], votes: number): readonly Copy[] {
+  if (votes <= 1) return copies;
+  const ballots = copies.map(({ value }) => {
+    const accepted = value && acceptedIn(decodeContainer(value).siblings);
+    return accepted === undefined ? 0 : ballotTimestampOf(accepted.version);
+  });
+  const reached = ballots.toSorted((a, b) => b - a)[votes - 1] ?? Number.POSITIVE_INFINITY;
+  return copies.filter((_, index) => (ballots[index] ?? 0) <= reached);
 }
 
 /** Tells what a backup contributes: nothing to a bucket that was deleted after it was copied (rule bucket-stays-deleted). */

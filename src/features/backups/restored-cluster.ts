@@ -6,7 +6,8 @@ import { newRecoveryId, recoveredState } from '../../core/cluster/recovery.ts';
 import { logIndex, type MemberNumber, type NodeId, type Partition, partition as partitionAt } from '../../core/ids.ts';
 import { foundingState } from '../../core/raft/types.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
-import type { MetaChange, Random } from '../../platform/contracts/ports.ts';
+import type { Random } from '../../platform/contracts/ports.ts';
+import type { MetaChange } from '../../platform/contracts/store-change.ts';
 import { CatchUp } from '../../replication/membership/joining/catch-up.ts';
 import { foundersRecord, newIdentity } from '../../replication/membership/joining/data-folder.ts';
 import { MembershipView } from '../../replication/membership/membership-view.ts';
@@ -19,6 +20,13 @@ import { splitFactorOf, splitOwnership } from './split-partitions.ts';
 export interface FoundBackup {
   readonly identity: StoreIdentity;
   readonly metadata: BackupMetadata & BackupTotals;
+  /** Set if all backups of the cluster show the same moment. */
+  readonly isMoment?: true;
+}
+
+export interface DescribedCopy {
+  readonly identity: Pick<StoreIdentity, 'node'>;
+  readonly metadata: BackupMetadata;
 }
 
 export interface RestoredCluster {
@@ -149,14 +157,18 @@ export function coverageOf(backups: readonly FoundBackup[]): Coverage {
 }
 
 /** Whether the node served reads. A next or former owner may have had only a part of the partition. */
-function hasAllData(backup: FoundBackup, partition: Partition): boolean {
+export function hasAllData(backup: DescribedCopy, partition: Partition): boolean {
   if (backup.metadata.catchingUp.includes(partition)) return false;
   const number = numberOf(backup);
   return backup.metadata.state.ownership[partition]?.owners.some((owner) => owner === number) === true;
 }
 
-const numberOf = ({ identity, metadata }: FoundBackup): MemberNumber | undefined =>
+const numberOf = ({ identity, metadata }: DescribedCopy): MemberNumber | undefined =>
   metadata.state.members.find(({ id }) => id === identity.node)?.number;
+
+/** `copies`: at least one. */
+export const latestStateOf = (copies: readonly DescribedCopy[]): ClusterState =>
+  copies.reduce((a, b) => (b.metadata.appliedIndex > a.metadata.appliedIndex ? b : a)).metadata.state;
 
 /** The backup with the latest state. Errors: FatalError (2), if the backups are not of one cluster. */
 export function latestOf([first, ...others]: readonly FoundBackup[]): FoundBackup {

@@ -1,5 +1,6 @@
 import type { RunningDeletion } from '../../core/cluster/cluster-state.ts';
 import { BackupSource } from '../../features/backups/backup-source.ts';
+import { ChangeSource } from '../../features/backups/changes/change-source.ts';
 import { BucketPurge } from '../../features/buckets/bucket-purge.ts';
 import { createBuckets } from '../../features/buckets/create-buckets.ts';
 import { createCollections } from '../../features/collections/create-collections.ts';
@@ -52,14 +53,9 @@ export function createFeatures(
   const report = (deletion: RunningDeletion) => membership.proposals.reportPurge(deletion);
   const purge = new BucketPurge({ ...common, replicas, hints, promises, histories, report });
 
-  const backups = new BackupSource({
-    ...common,
-    hints,
-    hlc,
-    nowMs,
-    checksum32: ports.checksum32,
-    appliedIndex: () => membership.raftMetrics?.applied ?? 0,
-  });
+  const appliedIndex = (): number => membership.raftMetrics?.applied ?? 0;
+  const backups = new BackupSource({ ...common, hints, hlc, nowMs, checksum32: ports.checksum32, appliedIndex });
+  const changes = new ChangeSource({ ...common, hlc, random: ports.random, appliedIndex });
   const keys = new KeyService(eventual, linearizable.deps, listing);
   const redis = createRedisSharing(deps);
   return {
@@ -72,6 +68,7 @@ export function createFeatures(
     purge,
     quotaPolls,
     backups,
+    changes,
     redis,
   };
 }

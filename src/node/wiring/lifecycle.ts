@@ -25,7 +25,7 @@ const LEADER_TRANSFER_MS = 1000;
 export function createLifecycle({ config, ports, membership, common }: NodeBase, layers: Layers) {
   const { self, clock, store } = common;
   const { calls } = layers;
-  const { indexes, linearizable, pageSweeper, quotaPolls, purge, backups } = layers.features;
+  const { indexes, linearizable, pageSweeper, quotaPolls, purge, backups, changes } = layers.features;
   const { replicas, hints, recovery, lwwProof } = layers.replica;
   const { readRepairs, distances } = layers.coordinator;
   const { antiEntropy, deletePush, handoff, expiry } = layers.repair;
@@ -37,6 +37,7 @@ export function createLifecycle({ config, ports, membership, common }: NodeBase,
       if (!config.nodes.some(({ id }) => id === self)) throw new FatalError(`${self} is not in cluster.yaml`, 2);
       await membership.claimStore();
       if (isStopped) return;
+      changes.start();
       replicas.start();
       await calls.start();
       if (hasAntiEntropy) antiEntropy.start();
@@ -81,7 +82,11 @@ export function createLifecycle({ config, ports, membership, common }: NodeBase,
       hints.close();
       linearizable.promises.persistAll();
       replicas.persistDotLogs();
-      await store.close();
+      try {
+        changes.stop();
+      } finally {
+        await store.close();
+      }
     },
   };
   return { lifecycle, isStopped: () => isStopped };

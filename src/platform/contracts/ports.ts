@@ -2,6 +2,7 @@
  * The ports of a node (hexagonal architecture). Production and the simulator differ only in their implementations.
  * The contract of each port is a test suite that every implementation passes.
  */
+
 import type { Dot } from '../../core/causality/dot.ts';
 import type { DotSet } from '../../core/causality/dot-set.ts';
 import type { ClusterIdentity } from '../../core/cluster/cluster-identity.ts';
@@ -9,6 +10,7 @@ import type { NodeId, ObjectKey, Partition } from '../../core/ids.ts';
 import type { Fingerprint } from '../../core/key-fingerprint.ts';
 import type { KeyOrder } from '../../core/key-order.ts';
 import type { Counts, Weight } from '../../core/reduction/weight.ts';
+import type { MetaChange, StoreChange } from './store-change.ts';
 
 export interface Clock {
   /** Wall clock time: milliseconds since 1970. It may jump when the clock is adjusted. */
@@ -163,12 +165,6 @@ export type Sequence = number;
 /** `flush`: on disk. `os`: passed to the operating system, which survives a process crash, but not a power failure. */
 export type Durability = 'flush' | 'os';
 
-export interface MetaChange {
-  readonly key: string;
-  /** Undefined deletes the record. */
-  readonly value: Uint8Array | undefined;
-}
-
 export interface MetaPage {
   readonly keys: readonly string[];
   /** The next page begins after this key. Undefined if there is none. */
@@ -268,6 +264,11 @@ export interface Store {
   readOutline(partition: Partition, key: ObjectKey): StoredObject | undefined;
   /** Reports each key of the partition that changes, until the returned function is called. One watch at a time. */
   watch(partition: Partition, changed: (key: ObjectKey) => void): () => void;
+  /**
+   * Reports each change as it is made, until the returned function is called. Its bytes are valid only during the call.
+   * An object comes as splices only after it has come whole. One tap at a time.
+   */
+  tap(changed: (changes: readonly StoreChange[]) => void): () => void;
 
   readonly counts: BucketCounts;
   /** Begins to count the partition again, and cancels an earlier recount of it. Undefined while space is short. */

@@ -8,7 +8,8 @@ import {
 } from '../../core/causality/timestamp.ts';
 import type { Member } from '../../core/cluster/cluster-state.ts';
 import type { NodeId } from '../../core/ids.ts';
-import type { MetaChange, Sequence, Store } from '../../platform/contracts/ports.ts';
+import type { Sequence, Store } from '../../platform/contracts/ports.ts';
+import type { MetaChange } from '../../platform/contracts/store-change.ts';
 
 /** Timestamps are reserved on disk this far ahead: a record for each would double the log. */
 const RESERVED_MS = 250;

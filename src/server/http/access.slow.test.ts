@@ -38,6 +38,7 @@ const NEEDS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   '/v1/cluster/drain': { GET: 'admin', POST: 'admin', DELETE: 'admin' },
   '/v1/cluster/hints': { GET: 'admin' },
   '/v1/backup': { GET: 'admin' },
+  '/v1/backup/changes': { POST: 'admin', DELETE: 'admin' },
   '/v1/cluster/plan': { GET: 'admin', POST: 'admin', DELETE: 'admin' },
   '/v1/cluster/apply': { POST: 'admin' },
   '/v1/cluster/discard': { POST: 'admin' },

@@ -1,4 +1,5 @@
 import type { BackupStream } from '../../features/backups/backup-source.ts';
+import type { ChangeSource } from '../../features/backups/changes/change-source.ts';
 import { sharingAnnouncement } from '../../platform/contracts/sharing.ts';
 import { TickQueue } from '../../platform/scheduling/tick-queue.ts';
 import type { Bearer } from '../serving/guard.ts';
@@ -18,6 +19,8 @@ export interface HttpOptions extends ServiceOptions, OriginOptions {
   readonly limits: HttpLimits;
   /** Begins a backup of the node's store. Errors: not-ready, overloaded. Default: there is no store. */
   readonly backup?: () => BackupStream;
+  /** Default: there is no store. */
+  readonly changes?: Pick<ChangeSource, 'poll' | 'unfollow'>;
   /** Default: collections cannot be written in pieces. */
   readonly writePiece?: WritePiece;
   /** As `Store.writeRate`. Default: batches are never throttled. */

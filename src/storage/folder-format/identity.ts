@@ -2,7 +2,8 @@
 
 import type { NodeId } from '../../core/ids.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
-import type { MetaChange, Store } from '../../platform/contracts/ports.ts';
+import type { Store } from '../../platform/contracts/ports.ts';
+import type { MetaChange } from '../../platform/contracts/store-change.ts';
 import { pack, unpack } from '../../platform/encoding/message-pack.ts';
 
 export interface FolderFormat {
@@ -29,7 +30,7 @@ export interface StoreIdentity extends FolderFormat {
   readonly recoveries?: readonly number[];
 }
 
-const IDENTITY = 'identity';
+export const IDENTITY = 'identity';
 /** Marks a backup, and describes it. A node that starts on one gives the folder another id. */
 export const BACKUP = 'backup';
 

@@ -19,39 +19,12 @@
 
 import { ByteReader, ByteWriter, bufferOf, DecodeError } from '../../core/bytes.ts';
 import { type Dot, readDot, writeDot } from '../../core/causality/dot.ts';
-import { type DotSet, readDotSet, writeDotSet } from '../../core/causality/dot-set.ts';
-import { decodedObjectKey, type ObjectKey, type Partition, partition as partitionOf } from '../../core/ids.ts';
+import { readDotSet, writeDotSet } from '../../core/causality/dot-set.ts';
+import { decodedObjectKey, partition as partitionOf } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
-import type { MetaChange, Sequence } from '../../platform/contracts/ports.ts';
+import type { Sequence } from '../../platform/contracts/ports.ts';
+import type { MetaChange, ObjectChange, StoreChange } from '../../platform/contracts/store-change.ts';
 import type { Checksum32 } from '../devices.ts';
-import type { Splice } from '../splices.ts';
-
-interface ObjectChange {
-  readonly partition: Partition;
-  readonly key: ObjectKey;
-  readonly dots: readonly Dot[];
-}
-
-export interface ObjectRecord extends ObjectChange {
-  readonly kind: 'object';
-  /** Undefined: removed. */
-  readonly object: Uint8Array | undefined;
-}
-
-/**
- * A change within an object (delta). An earlier change of the object must wait for the same checkpoint. If one write
- * needs several splices, they are in one group, since the object is not valid between them.
- */
-interface SpliceRecord extends ObjectChange, Splice {
-  readonly kind: 'splice';
-}
-
-export type LogRecord =
-  | ObjectRecord
-  | SpliceRecord
-  | { readonly kind: 'meta'; readonly changes: readonly MetaChange[] }
-  | { readonly kind: 'clock'; readonly partition: Partition; readonly dots: DotSet }
-  | { readonly kind: 'new-clock'; readonly partition: Partition; readonly causalClock: DotSet };
 
 export interface LogGroup {
   readonly first: Sequence;
@@ -106,7 +79,7 @@ export class GroupBuffer {
     return this.first + this.count - 1;
   }
 
-  add(record: LogRecord): void {
+  add(record: StoreChange): void {
     writeRecord(this.out, record);
     this.count++;
   }
@@ -153,15 +126,15 @@ export function groupStartsAt(bytes: Buffer, offset: number, segment: number): b
 }
 
 /** The group's records, whose byte strings are views into the body. Errors: DecodeError. */
-export function recordsOf(group: LogGroup): LogRecord[] {
+export function recordsOf(group: LogGroup): StoreChange[] {
   const source = new ByteReader(group.body);
-  const records: LogRecord[] = [];
+  const records: StoreChange[] = [];
   for (let i = 0; i < group.count; i++) records.push(readRecord(source));
   source.end();
   return records;
 }
 
-function writeRecord(out: ByteWriter, record: LogRecord): void {
+function writeRecord(out: ByteWriter, record: StoreChange): void {
   switch (record.kind) {
     case 'object': {
       const { object } = record;
@@ -192,7 +165,7 @@ function writeObjectHead(out: ByteWriter, { partition, key, dots }: ObjectChange
   for (const dot of dots) writeDot(out, dot);
 }
 
-function readRecord(source: ByteReader): LogRecord {
+function readRecord(source: ByteReader): StoreChange {
   const kind = source.u8();
   if (kind === META) return { kind: 'meta', changes: readMetaChanges(source) };
   const partition = partitionOf(source.varint());

@@ -1,8 +1,9 @@
 import type { Durability, Sequence, Timer } from '../../platform/contracts/ports.ts';
+import type { StoreChange } from '../../platform/contracts/store-change.ts';
 import type { LogSpace } from '../space-monitor.ts';
 import type { StoreSettings } from '../store-options.ts';
 import { FlushTimes } from './flush-times.ts';
-import { GroupBuffer, type LogRecord } from './log-format.ts';
+import { GroupBuffer } from './log-format.ts';
 import type { SegmentRing } from './segment-ring.ts';
 
 /**
@@ -61,7 +62,7 @@ export class WriteAheadLog {
   }
 
   /** The records go into one group, so a crash leaves all or none of them. Each takes a sequence. */
-  append(records: readonly LogRecord[]): Sequence {
+  append(records: readonly StoreChange[]): Sequence {
     const group = this.group();
     for (const record of records) group.add(record);
     this.last += records.length;

@@ -202,7 +202,7 @@ async function inEach(folders: readonly string[], step: (folder: string) => Prom
 }
 
 /** Names the folder in errors of the operating system. Others do not concern the disk. */
-function notWritten(folder: string, error: unknown): unknown {
+export function notWritten(folder: string, error: unknown): unknown {
   if (isNoSpace(error)) return new FatalError(`no space left on ${folder}`, 1, { cause: error });
   if (!(error instanceof Error && 'syscall' in error)) return error;
   return new FatalError(`${folder} cannot be written: ${error.message}`, 1, { cause: error });

@@ -184,6 +184,8 @@ async function callDuringOutage(): Promise<void> {
   await call('getBucket', 200, { at: ['all'] });
   await callViews();
   await call('exceptOwner', 409, { body: { except: 'n3' } });
+  await call('pollChanges', 200, { body: { follower: 'test' } });
+  await call('unfollow', 204);
   await call('beginDrain', 200);
   await call('cancelDrain', 200);
 }

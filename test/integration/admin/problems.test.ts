@@ -127,6 +127,16 @@ it('a member that has yet to start is waited for, and one that was given up unti
   await cluster.until(() => api.health().status === 'ok', 'n4 to have the copies');
 });
 
+it('a node misses the follower of its backup, until it is told that there is none', async () => {
+  const { api, changes } = cluster.node('n2');
+  const poll = (after?: string) => cluster.settle(changes.poll({ follower: 'f', after, isCovered: true }));
+  await poll((await poll((await poll()).beginsAt)).blocks.at(-1)?.position);
+  await cluster.pass(61_000);
+  expect((await judged('the continuous backup does not cover n2', 'n2'))?.action).toContain('--follow');
+  await cluster.settle(changes.unfollow());
+  expect(api.health().status).toBe('ok');
+});
+
 it('what only a node itself can know is no problem of the cluster, and told by its health', async () => {
   const { api, hints, replicas } = cluster.node('n2');
   hints.damaged.count = 1;

@@ -48,6 +48,7 @@ const PROBLEMS: readonly (readonly [string, number, Series])[] = [
   ['QuorateDiskLosesData', 2, { quorate_record_losses_total: '3 3 4' }],
   ['QuorateDiskLosesData', 2, { quorate_content_mismatches_total: '3 3 4' }],
   ['QuorateDiskLosesData', 2, { quorate_record_losses_total: '_ _ 1', process_start_time_seconds: '_ _ 100' }],
+  ['QuorateFollowerStopped', 6, { quorate_follower_lag_seconds: '0+60x9' }],
   ['QuorateClockSkewed', 6, { quorate_clock_lead_seconds: '0.5 0.6x9' }],
   ['QuorateClockSkewed', 6, { quorate_clock_lead_seconds: '-0.5 -0.6x9' }],
   ['QuorateExpiryDelayed', 1, { quorate_expiry_delay_seconds: '5 6' }],
@@ -72,6 +73,7 @@ const FLAPPING: readonly (readonly [string, Series])[] = [
   ['QuorateDiskSlow', { quorate_flush_seconds: repeated('0 0.2') }],
   ['QuorateDataDamaged', { quorate_damaged_keys: repeated('0 1 0 0'), quorate_hints_damaged: repeated('0 0 0 1') }],
   ['QuorateDiskLosesData', { quorate_record_losses_total: repeated('1 stale'), process_start_time_seconds: always(0) }],
+  ['QuorateFollowerStopped', { quorate_follower_lag_seconds: repeated('0 301+60x3') }],
   ['QuorateClockSkewed', { quorate_clock_lead_seconds: repeated('0 0.6 0 -0.6') }],
 ];
 

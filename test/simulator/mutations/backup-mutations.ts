@@ -34,10 +34,20 @@ export const BACKUP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a restore drops values that one of the backups lacks',
     rule: 'clock-matches-data',
-    find: 'strip(joined(copies), causalClock)',
-    replace: 'strip(joined(copies.map(({ value }) => ({ value, causalClock }))), causalClock)',
+    find: 'strip(joined(copies, votes), causalClock)',
+    replace: 'strip(joined(copies.map(({ value }) => ({ value, causalClock })), votes), causalClock)',
     features: ['backups', 'crdts'],
     seedsMax: 20,
     ...MERGE,
+  },
+  {
+    name: 'a follower gets splices of an object that it has never had',
+    rule: 'clock-matches-data',
+    file: 'storage/engine.js',
+    find: 'this.checkpointer.completed >= this.tapped.since ? logged : [record]',
+    replace: 'logged',
+    features: ['backups', 'crdts'],
+    checkers: ['backups'],
+    seedsMax: 300,
   },
 ];

@@ -64,6 +64,8 @@ export interface Plan {
   readonly retriedOperations?: readonly RetriedOperation[];
   /** Left out: no backups are taken. */
   readonly backupRounds?: readonly BackupRound[];
+  /** A continuous backup polls the nodes. */
+  readonly isFollowed?: true;
   /** The run ends as soon as the owners agree, without probes and without a time of rest. */
   readonly isDense?: true;
   /** Left out: an ordinary run. If set, the plan needs nothing else but its shape. */

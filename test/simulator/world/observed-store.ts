@@ -7,7 +7,6 @@ import type { ObjectKey, Partition } from '../../../src/core/ids.ts';
 import { StoreError, tryStore } from '../../../src/platform/contracts/errors.ts';
 import type {
   Durability,
-  MetaChange,
   MetaPage,
   OutlineScan,
   Sequence,
@@ -15,6 +14,7 @@ import type {
   StoredObject,
   StoreStats,
 } from '../../../src/platform/contracts/ports.ts';
+import type { MetaChange } from '../../../src/platform/contracts/store-change.ts';
 import { COUNTERS, decodeCounter } from '../../../src/replication/replica/hints/fallback.ts';
 import { DELTAS, decodeHint } from '../../../src/replication/replica/hints/hint-format.ts';
 import type { ClientWrite } from '../../../src/replication/replica/writes/client-write.ts';
@@ -236,6 +236,10 @@ export class ObservedStore implements Store {
 
   watch(partition: Partition, changed: (key: ObjectKey) => void): () => void {
     return this.inner.watch(partition, changed);
+  }
+
+  tap(changed: Parameters<Store['tap']>[0]): () => void {
+    return this.inner.tap(changed);
   }
 
   get flushedSequence(): Sequence {

@@ -30,7 +30,8 @@ import { type ChunkId, ReceiptChunk } from '../../../src/features/linearizable/p
 import { OwnVersions } from '../../../src/features/linearizable/proposer/own-versions.ts';
 import type { AcceptorMessage, AcceptorReply } from '../../../src/features/linearizable/proposer/phase.ts';
 import { StoreError } from '../../../src/platform/contracts/errors.ts';
-import type { MetaChange, Sequence, Store } from '../../../src/platform/contracts/ports.ts';
+import type { Sequence, Store } from '../../../src/platform/contracts/ports.ts';
+import type { MetaChange } from '../../../src/platform/contracts/store-change.ts';
 import { HybridClock } from '../../../src/replication/replica/hybrid-clock.ts';
 
 /** Both keys are in it. */

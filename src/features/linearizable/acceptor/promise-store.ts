@@ -3,7 +3,8 @@ import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampMs } from '../../../core/causality/timestamp.ts';
 import { decodedObjectKey, type ObjectKey, type Partition, partition as partitionOf } from '../../../core/ids.ts';
 import { invariant } from '../../../core/invariant.ts';
-import type { MetaChange, Sequence, Store } from '../../../platform/contracts/ports.ts';
+import type { Sequence, Store } from '../../../platform/contracts/ports.ts';
+import type { MetaChange } from '../../../platform/contracts/store-change.ts';
 import type { HybridClock } from '../../../replication/replica/hybrid-clock.ts';
 import { floorAfterDrop } from '../paxos/acceptor.ts';
 import {

@@ -1,6 +1,7 @@
 import type { CopyEpochs } from '../../../core/cluster/bucket-deletion.ts';
 import type { MemberNumber, Partition } from '../../../core/ids.ts';
-import type { MetaChange, Sequence, Store } from '../../../platform/contracts/ports.ts';
+import type { Sequence, Store } from '../../../platform/contracts/ports.ts';
+import type { MetaChange } from '../../../platform/contracts/store-change.ts';
 import { pack } from '../../../platform/encoding/message-pack.ts';
 import { recordIn } from '../raft-group/command-codec.ts';
 
@@ -23,7 +24,7 @@ interface CatchUpRecord {
 }
 
 const NOTHING: CatchUpRecord = { all: false, closed: [], lost: [], done: [], excepted: [] };
-const CATCH_UP = 'catch-up';
+export const CATCH_UP = 'catch-up';
 
 /**
  * Which partitions of this data folder must catch up (resync) before they are served (rule catch-up-after-loss): all of

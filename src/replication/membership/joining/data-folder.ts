@@ -3,7 +3,8 @@ import type { Addresses, ClusterState, Member } from '../../../core/cluster/clus
 import { membersBefore } from '../../../core/cluster/member-status.ts';
 import type { LogIndex, MemberNumber, NodeId } from '../../../core/ids.ts';
 import { FatalError } from '../../../platform/contracts/errors.ts';
-import type { MetaChange, Random, Store } from '../../../platform/contracts/ports.ts';
+import type { Random, Store } from '../../../platform/contracts/ports.ts';
+import type { MetaChange } from '../../../platform/contracts/store-change.ts';
 import { pack } from '../../../platform/encoding/message-pack.ts';
 import { LATEST_FORMAT_VERSION, PROTOCOL_VERSION } from '../../../platform/rpc/protocol.ts';
 import {

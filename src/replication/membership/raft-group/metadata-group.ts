@@ -167,8 +167,8 @@ export class MetadataGroup {
   }
 
   get metrics() {
-    const { term, commit, applied, role } = this.raft.status();
-    return { term, commit, applied, isLeader: role === 'leader' };
+    const { term, commit, role } = this.raft.status();
+    return { term, commit, applied: this.appliedIndex, isLeader: role === 'leader' };
   }
 
   start(): void {

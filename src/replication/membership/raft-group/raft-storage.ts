@@ -6,7 +6,8 @@ import { type LogIndex, logIndex, type MemberNumber, type Term } from '../../../
 import { invariant } from '../../../core/invariant.ts';
 import type { Ready } from '../../../core/raft/raft-node.ts';
 import type { Entry, HardState, RaftId, Snapshot, StoredState } from '../../../core/raft/types.ts';
-import type { MetaChange, Sequence, Store } from '../../../platform/contracts/ports.ts';
+import type { Sequence, Store } from '../../../platform/contracts/ports.ts';
+import type { MetaChange } from '../../../platform/contracts/store-change.ts';
 import { pack, unpack } from '../../../platform/encoding/message-pack.ts';
 import { cannotRead, decodeCommand, decodeState, recordIn } from './command-codec.ts';
 

@@ -5,7 +5,8 @@ import { orphanedExpiries } from '../../../core/crdt/expiry-entry.ts';
 import { compareKeys, type ObjectKey, type Partition } from '../../../core/ids.ts';
 import { arePermanent, dueMsOf, lastTimestamp } from '../../../core/reduction/reduction.ts';
 import { statsOf } from '../../../core/versions/sibling-stats.ts';
-import type { MetaChange, MetaPage, Store } from '../../../platform/contracts/ports.ts';
+import type { MetaPage, Store } from '../../../platform/contracts/ports.ts';
+import type { MetaChange } from '../../../platform/contracts/store-change.ts';
 import { DUE, type DueKey, KEPT, parseRecord, recordOf, timeOf } from './expiry-records.ts';
 
 const READ_ENTRIES = 256;

@@ -1,7 +1,8 @@
 import { ByteReader } from '../../../core/bytes.ts';
 import { type HintDelta, mergeAllHinted, mergeHinted } from '../../../core/causality/hinted-writes.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
-import type { MetaChange, Sequence, Store } from '../../../platform/contracts/ports.ts';
+import type { Sequence, Store } from '../../../platform/contracts/ports.ts';
+import type { MetaChange } from '../../../platform/contracts/store-change.ts';
 import { tryRead } from '../partition/record-errors.ts';
 import {
   DELTAS,

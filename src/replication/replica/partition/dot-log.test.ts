@@ -4,7 +4,7 @@ import { actor, dots } from '../../../../test/support/causality.ts';
 import { formatDot } from '../../../core/causality/dot.ts';
 import { type ObjectKey, objectKey, partition } from '../../../core/ids.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
-import type { MetaChange } from '../../../platform/contracts/ports.ts';
+import type { MetaChange } from '../../../platform/contracts/store-change.ts';
 import { DotLogs, keysOfDots, restoreDotLog, storeDotLogs } from './dot-log.ts';
 
 const a = actor(1);

@@ -12,7 +12,8 @@ import {
 } from '../../../core/causality/dot-set.ts';
 import { decodedObjectKey, type ObjectKey, type Partition } from '../../../core/ids.ts';
 import { tryStore } from '../../../platform/contracts/errors.ts';
-import type { MetaChange, Store } from '../../../platform/contracts/ports.ts';
+import type { Store } from '../../../platform/contracts/ports.ts';
+import type { MetaChange } from '../../../platform/contracts/store-change.ts';
 import { ActorKeys } from './actor-keys.ts';
 import { DotJournal, type JournalEntry, type JournaledWrite, NO_ENTRY } from './dot-journal.ts';
 

@@ -1,9 +1,12 @@
 /** Views and commands of the node that receives the request. */
+
 import { Hono } from 'hono';
 import { createMiddleware } from 'hono/factory';
 import { z } from 'zod';
 import type { RequestsView } from '../../../admin/request-history.ts';
+import { POLL_FIELDS } from '../../../features/backups/changes/poll.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
+import { pack } from '../../../platform/encoding/message-pack.ts';
 import { DEFAULT_CONTENT_TYPE } from '../../../replication/coordinator/sibling-json.ts';
 import type { Environment } from '../environment.ts';
 import type { HttpContext } from '../http-context.ts';
@@ -63,12 +66,27 @@ export const nodeRoutes = new Hono<Environment>()
   // The backup is streamed to the client, which never names a path on the node's disk.
   .get('/v1/backup', allow('admin'), accept(), oneNode, (c) => {
     const { backup } = c.env.http.options;
-    if (backup === undefined) throw new StoreError('not-supported', 'this node has no store to copy');
+    if (backup === undefined) throw noStore();
     c.header('Content-Type', DEFAULT_CONTENT_TYPE);
     if (c.req.method === 'HEAD') return c.body(null);
     const { objects, frames } = backup();
     return c.body(streamOf(frames), 200, { 'Quorate-Objects': String(objects), 'Transfer-Encoding': 'chunked' });
+  })
+  .post('/v1/backup/changes', allow('admin'), oneNode, accept({ body: fieldsOnly(POLL_FIELDS) }), async (c) => {
+    const reply = await changesOf(c.env.http).poll(c.req.valid('json'));
+    return c.body(new Uint8Array(pack(reply)), 200, { 'Content-Type': DEFAULT_CONTENT_TYPE });
+  })
+  .delete('/v1/backup/changes', allow('admin'), accept(), oneNode, async (c) => {
+    await changesOf(c.env.http).unfollow();
+    return c.body(null, 204);
   });
+
+const noStore = (): StoreError => new StoreError('not-supported', 'this node has no store to copy');
+
+function changesOf({ options: { changes } }: HttpContext) {
+  if (changes === undefined) throw noStore();
+  return changes;
+}
 
 /** Backpressure: takes a frame only when the reader asks for one. */
 function streamOf(frames: AsyncIterable<Uint8Array>): ReadableStream<Uint8Array> {

@@ -36,6 +36,10 @@ const BACKUP: Responses = {
     content: { [DEFAULT_CONTENT_TYPE]: BYTES },
   },
 };
+const CHANGES: Responses = {
+  200: { description: 'A reply for `quorate backup --follow`.', content: { [DEFAULT_CONTENT_TYPE]: BYTES } },
+};
+const UNFOLLOWED: Responses = { 204: { description: 'The node expects no follower any more.' } };
 const PROPERTIES: Responses = {
   200: {
     description: 'Success.',
@@ -62,6 +66,8 @@ const SUMMARIES: Readonly<Record<string, Summary>> = {
   'GET /v1/version': ['node', 'getVersion', 'Read the version', json(z.object({ version: z.string() }))],
   'GET /v1/openapi.json': ['node', 'getOpenApi', 'Read this description', json(z.record(z.string(), z.unknown()))],
   'GET /v1/backup': ['node', 'getBackup', "Copy the node's data", BACKUP],
+  'POST /v1/backup/changes': ['node', 'pollChanges', "Fetch the node's changes for a continuous backup", CHANGES],
+  'DELETE /v1/backup/changes': ['node', 'unfollow', 'End the continuous backup of the node', UNFOLLOWED],
   'GET /v1/cluster/requests': ['node', 'getRequests', 'Summarise the requests of the last hour', json(views.REQUESTS)],
   'GET /v1/cluster/sync': ['node', 'getSync', 'List differences from other owners', json(views.SYNC)],
   'GET /v1/cluster/hints': ['node', 'getHints', 'List the hints for unreachable owners', json(views.HINTS)],

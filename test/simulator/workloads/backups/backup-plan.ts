@@ -39,5 +39,5 @@ export function withBackups(plan: Plan): Plan {
       ...(dice.chance(0.2) && { inPlace: { node: aNode(), afterMs: dice.whole(0, 4000) } }),
     };
   });
-  return { ...plan, backupRounds };
+  return { ...plan, backupRounds, ...(dice.chance(0.5) && { isFollowed: true }) };
 }

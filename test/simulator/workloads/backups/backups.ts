@@ -7,6 +7,7 @@ import type { Machine } from '../../world/machine.ts';
 import { LABEL } from '../../world/world.ts';
 import type { Workload } from '../workload.ts';
 import type { BackupRound } from './backup-plan.ts';
+import { Follower } from './follower.ts';
 import { type BackupSet, RestoreDrill } from './restore-drill.ts';
 import { type NodeBackup, takeBackup } from './take-backup.ts';
 import { type JournalEntry, journalOf } from './write-journal.ts';
@@ -45,6 +46,8 @@ export class Backups implements Workload {
     const { simulation, rounds } = this;
     if (rounds.length > 0) this.journal = journalOf(simulation, 'told');
     for (const round of rounds) simulation.later(round.atMs, () => this.advance(round, new Map()));
+    if (simulation.plan.isFollowed)
+      for (const machine of simulation.machines) new Follower(simulation, machine).keepPolling();
   }
 
   async finish(): Promise<void> {

@@ -1,0 +1,46 @@
+import type { ObjectKey } from '../../core/ids.ts';
+import { isInRange, type KeyRange } from '../../core/key-range.ts';
+import type { BackedUpKeys } from '../../features/backups/backed-up-keys.ts';
+import type { Checksum32 } from '../../storage/devices.ts';
+import { blocksOf } from '../follow/chain-files.ts';
+import type { Moments } from '../follow/moments.ts';
+
+/** Clients count as still writing to a key for this long. */
+export const QUIET_MS = 10_000;
+
+export interface LaterWrites {
+  /** False if the folder has a gap since the moment, so that `keys` may lack some. */
+  readonly isComplete: boolean;
+  readonly keys: ReadonlySet<ObjectKey>;
+  /** The keys that were written within {@link QUIET_MS}, before the moment too. */
+  readonly recent: ReadonlySet<ObjectKey>;
+  readonly isRecentComplete: boolean;
+}
+
+/**
+ * The keys of a range that were written after a moment. A key that is missing does not show that it was deleted again,
+ * but the changes do. Dots decide, not times: an owner that was down stores an early write much later.
+ */
+export async function laterWrites(
+  moments: Moments,
+  { atMs, keys: moment }: { readonly atMs: number; readonly keys: BackedUpKeys },
+  range: KeyRange,
+  checksum32: Checksum32,
+): Promise<LaterWrites> {
+  const [keys, recent] = [new Set<ObjectKey>(), new Set<ObjectKey>()];
+  const recentMs = moments.readMs - QUIET_MS;
+  const fromMs = Math.min(atMs, recentMs);
+  const stretches = moments.after(fromMs);
+  for (const [chain, { bytes }] of new Map(stretches.map((stretch) => [stretch.chain, stretch]))) {
+    for await (const { entry, changes } of blocksOf(chain, checksum32, ({ toMs }) => toMs >= fromMs)) {
+      for (const { change } of changes) {
+        if (!('key' in change) || change.dots.length === 0 || !isInRange(range, change.key)) continue;
+        if (entry.toMs >= recentMs) recent.add(change.key);
+        if (!change.dots.every((dot) => moment.hasSeen(change.partition, dot))) keys.add(change.key);
+      }
+      if (entry.changesEnd >= bytes) break;
+    }
+  }
+  const isRecentComplete = moments.isCurrentSince(Math.max(atMs, recentMs));
+  return { isRecentComplete, isComplete: moments.isCurrentSince(atMs), keys, recent };
+}

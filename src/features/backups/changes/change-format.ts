@@ -1,0 +1,76 @@
+/**
+ * The format in which a node's changes are sent to the follower, and kept in its folder. It is stored data, so it does
+ * not follow the format of the log.
+ *
+ *     changes = record*
+ *     record  = 0 | ms                                  the time of the next records, since the start of their block
+ *             | 1 | partition | key | dots | object     an object was put
+ *             | 2 | partition | key | dots              it was removed
+ *             | 3 | partition | key | dots | from | removed | inserted        it was spliced
+ *             | 4 | key | value                         a meta record was put
+ *             | 5 | key                                 it was removed
+ *             | 6 | partition | dot set                 the clock grew
+ *             | 7 | partition | dot set                 it became another one
+ */
+import { ByteReader, type ByteWriter, DecodeError, readList } from '../../../core/bytes.ts';
+import { readDot, writeDot } from '../../../core/causality/dot.ts';
+import { readDotSet, writeDotSet } from '../../../core/causality/dot-set.ts';
+import { decodedObjectKey, partition as partitionAt } from '../../../core/ids.ts';
+import type { StoreChange } from '../../../platform/contracts/store-change.ts';
+
+const KIND = { time: 0, put: 1, removal: 2, splice: 3, metaPut: 4, metaRemoval: 5, clock: 6, newClock: 7 } as const;
+
+export interface TimedChange {
+  /** Since the start of its block. */
+  readonly ms: number;
+  readonly change: StoreChange;
+}
+
+export function writeTime(out: ByteWriter, ms: number): void {
+  out.u8(KIND.time).varint(ms);
+}
+
+export function writeChange(out: ByteWriter, change: StoreChange): void {
+  if (change.kind === 'meta') {
+    for (const { key, value } of change.changes)
+      if (value === undefined) out.u8(KIND.metaRemoval).string(key);
+      else out.u8(KIND.metaPut).string(key).bytes(value);
+  } else if (change.kind === 'clock') writeDotSet(out.u8(KIND.clock).varint(change.partition), change.dots);
+  else if (change.kind === 'new-clock') writeDotSet(out.u8(KIND.newClock).varint(change.partition), change.causalClock);
+  else {
+    out.u8(change.kind === 'splice' ? KIND.splice : change.object === undefined ? KIND.removal : KIND.put);
+    out.varint(change.partition).string(change.key).varint(change.dots.length);
+    for (const dot of change.dots) writeDot(out, dot);
+    if (change.kind === 'splice') out.varint(change.from).varint(change.removed).bytes(change.inserted);
+    else if (change.object !== undefined) out.bytes(change.object);
+  }
+}
+
+/** Byte strings are views into `bytes`. Errors: DecodeError. */
+export function readChanges(bytes: Uint8Array): readonly TimedChange[] {
+  const source = new ByteReader(bytes);
+  const changes: TimedChange[] = [];
+  for (let ms = 0; source.remaining > 0; ) {
+    const kind = source.u8();
+    if (kind === KIND.time) ms = source.varint();
+    else changes.push({ ms, change: readChange(source, kind) });
+  }
+  return changes;
+}
+
+function readChange(source: ByteReader, kind: number): StoreChange {
+  if (kind === KIND.metaPut || kind === KIND.metaRemoval) {
+    const key = source.string();
+    return { kind: 'meta', changes: [{ key, value: kind === KIND.metaPut ? source.bytes() : undefined }] };
+  }
+  const partition = partitionAt(source.varint());
+  if (kind === KIND.clock) return { kind: 'clock', partition, dots: readDotSet(source) };
+  if (kind === KIND.newClock) return { kind: 'new-clock', partition, causalClock: readDotSet(source) };
+  if (kind > KIND.splice) throw new DecodeError(`a change of kind ${kind}`);
+  const key = decodedObjectKey(source.string());
+  const dots = readList(source, () => readDot(source));
+  if (kind !== KIND.splice)
+    return { kind: 'object', partition, key, dots, object: kind === KIND.put ? source.bytes() : undefined };
+  const [from, removed] = [source.varint(), source.varint()];
+  return { kind: 'splice', partition, key, dots, from, removed, inserted: source.bytes() };
+}
