@@ -1,52 +1,27 @@
 /** The page changes what it was asked to, once, and nothing else. */
-import type { Browser, Locator, Page } from 'playwright-core';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { hasBrowser, launchBrowser } from '../../support/browser.ts';
-import { PoorNetwork } from '../../support/poor-network.ts';
+import type { Locator } from 'playwright-core';
+import { describe, expect, it } from 'vitest';
+import { hasBrowser } from '../../support/browser.ts';
 import { headerOf, jsonOf, send } from '../support/http-request.ts';
-import { RealCluster } from '../support/real-cluster.ts';
-
-if (!hasBrowser) console.warn('skipped: changes in the page need `chromium` on the path');
-
-/** On a busy machine, browser and node wait for each other. */
-const PATIENCE_MS = 60_000;
+import {
+  button,
+  cluster,
+  expiryOf,
+  get,
+  network,
+  open,
+  page,
+  save,
+  soon,
+  store,
+  stored,
+  useKeysView,
+  value,
+} from './keys-view.ts';
 
 describe.skipIf(!hasBrowser)('the Keys view', () => {
-  let cluster: RealCluster;
-  let browser: Browser;
-  let page: Page;
-  let network: PoorNetwork;
-  beforeAll(async () => {
-    [browser, cluster] = await Promise.all([launchBrowser(), RealCluster.create({ nodes: 1 })]);
-    await cluster.start();
-    await store('PUT', 'buckets/redis', '{"conflict":"linearizable"}');
-  });
-  afterAll(async () => {
-    await browser?.close();
-    await cluster?.remove();
-  });
-  beforeEach(async () => {
-    page = await browser.newPage();
-    page.setDefaultTimeout(PATIENCE_MS);
-    network = await PoorNetwork.of(page);
-  });
-  afterEach(() => page.close());
+  useKeysView();
 
-  const get = (path: string) => send(cluster.httpPort('n1'), `/v1/${path}`);
-  const store = async (method: string, path: string, body?: string, type = 'application/json'): Promise<void> => {
-    const content = body === undefined ? {} : { body, headers: { 'Content-Type': type } };
-    expect((await send(cluster.httpPort('n1'), `/v1/${path}`, { method, ...content })).status).toBeLessThan(300);
-  };
-  const stored = async (key: string) => (await get(`kv/b/${key}`)).body.toString();
-  const expiryOf = async (key: string) => (await get(`kv/b/${key}`)).headers['quorate-expires'];
-  const open = (key: string, bucket = 'b') => page.goto(`${cluster.url('n1')}/ui/#/keys?bucket=${bucket}&key=${key}`);
-  const button = (name: string): Locator => page.getByRole('button', { name, exact: true });
-  const value = (): Locator => page.getByLabel('Value', { exact: true });
-  const soon = <T>(read: () => Promise<T>) => expect.poll(read, { timeout: PATIENCE_MS });
-  const save = async (verb = 'Save'): Promise<void> => {
-    await button(verb).click();
-    await button('Edit').waitFor();
-  };
   const centreOf = async (element: Locator): Promise<[number, number]> => {
     const { x = 0, y = 0, width = 0, height = 0 } = (await element.boundingBox()) ?? {};
     return [x + width / 2, y + height / 2];
