@@ -145,7 +145,10 @@ export function Lines({ label, isLabelUnseen = false, value, onInput }: LinesPro
   );
 }
 
-/** Used as the `ref` of an element that replaces the focused one, so that keyboard users can continue there. */
+/**
+ * Used as the `ref` of an element that replaces the focused one, so that keyboard users can continue there. It may also
+ * appear while the user types elsewhere, and must not catch those keys.
+ */
 export function takeFocus(element: HTMLElement | null): void {
-  element?.focus({ preventScroll: true });
+  if (!document.activeElement?.matches('input, textarea, select')) element?.focus({ preventScroll: true });
 }

@@ -159,6 +159,8 @@ function KeyList({ bucket, chosen, changes }: KeyListProps): VNode {
         onSubmit={() => {
           go(link(name));
           setName('');
+          // The editor of a new key takes the focus only from a field that the user has finished.
+          if (document.activeElement instanceof HTMLElement) document.activeElement.blur();
         }}
       >
         <Text label="Open or create a key" value={name} onInput={setName} />
