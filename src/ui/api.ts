@@ -38,7 +38,8 @@ export async function request(
   expected: readonly number[] = [],
 ): Promise<Response> {
   const { method = 'GET', headers = {}, body = null, signal, withinMs = TIMEOUT_MS } = asked;
-  const credentials = token.value === undefined ? {} : { Authorization: `Bearer ${token.value}` };
+  const sent = token.value;
+  const credentials = sent === undefined ? {} : { Authorization: `Bearer ${sent}` };
   const limit = AbortSignal.timeout(withinMs);
   const response = await fetch(new URL(path.slice(1), ROOT), {
     method,
@@ -57,7 +58,8 @@ export async function request(
   if (response.status < 400 || expected.includes(response.status)) return response;
   const problem = await problemOf(response);
   signal?.throwIfAborted();
-  if (problem.status === 401) tokenPrompt.set(problem.message);
+  // The user may have entered another token since.
+  if (problem.status === 401 && sent === token.value) tokenPrompt.set(problem.message);
   throw problem;
 }
 
