@@ -18,7 +18,7 @@ import { Prose } from './shared.tsx';
 import { useSignal } from './signal.ts';
 import { token, tokenPrompt } from './token.ts';
 import { TokenForm } from './token-form.tsx';
-import { placeOf, unsavedAt } from './unsaved.ts';
+import { placeOf, useUnsavedPlaces } from './unsaved.ts';
 import { OFTEN_MS, usePoll } from './use-poll.ts';
 
 const VIEWS = [
@@ -103,10 +103,10 @@ function View({ name, address, ...overview }: ViewProps): VNode {
   return <ClusterPage {...overview} />;
 }
 
-/** Links to other keys with unsaved text, which would be lost with the tab. */
+/** Links to other keys with unsaved input, which would be lost with the tab. */
 function Unsaved(): ComponentChildren {
   const here = placeOf(useSignal(route));
-  const others = useSignal(unsavedAt).filter((place) => place !== here);
+  const others = useUnsavedPlaces().filter((place) => place !== here);
   if (others.length === 0) return null;
   return (
     <p class="notice" role="status">

@@ -3,12 +3,14 @@ import { useRef, useState } from 'preact/hooks';
 import { request, sentence } from './api.ts';
 import { Form, Outcome, takeFocus } from './shared.tsx';
 import { token } from './token.ts';
+import { useUnsavedPlaces } from './unsaved.ts';
 import { useAction } from './use-poll.ts';
 
 export function TokenForm({ reason }: { readonly reason: string }): VNode {
   const [text, setText] = useState('');
   const field = useRef<HTMLInputElement | null>(null);
   const { isBusy, error, run } = useAction();
+  const hasInput = useUnsavedPlaces().length > 0 && token.value !== undefined;
   const given = text.trim().replace(/^Bearer\s+/i, '');
   const enter = async (): Promise<void> => {
     try {
@@ -47,6 +49,7 @@ export function TokenForm({ reason }: { readonly reason: string }): VNode {
         />
       </label>
       {given !== '' && !given.startsWith('qt_') && <p class="soft">Tokens of this cluster begin with qt_.</p>}
+      {hasInput && <p class="trouble">Another token discards the changes that are not saved yet.</p>}
       <button type="submit" class="main" disabled={isBusy}>
         Go on
       </button>

@@ -11,7 +11,9 @@ export const token = {
   get value(): string | undefined {
     return sessionStorage.getItem(STORAGE_KEY) ?? undefined;
   },
+  /** Another token may be that of another user, who must not see the input of the previous one. */
   give(text: string): void {
+    if (token.value !== undefined && token.value !== text) forgetUnsaved();
     sessionStorage.setItem(STORAGE_KEY, text);
     tokenPrompt.set(undefined);
   },

@@ -1,102 +1,42 @@
 import type { VNode } from 'preact';
-import { useRef, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import type { CrdtType } from '../../core/versions/version.ts';
 import { DestructiveButton } from '../destructive-button.tsx';
 import { Name } from '../name.tsx';
 import { useOneStop } from '../one-stop.ts';
-import { Form, Lines, Outcome, Text } from '../shared.tsx';
+import { Form, Lines, Text } from '../shared.tsx';
 import { withLineEnds } from '../text-diff.ts';
-import { useUnsaved } from '../unsaved.ts';
-import type { Address, Seen } from './key-client.ts';
-import type { KeyWriter } from './key-writer.ts';
 import { useSteadyRows } from './steady-rows.ts';
+import { type Inputs, shownFields, type Typed } from './use-inputs.ts';
+import type { Operations } from './use-operations.ts';
 import {
+  holds,
+  isBrokenJson,
   isJson,
   isKeptAsText,
   type Operation,
   readingsOfField,
+  showsText,
   textOfField,
   typeOfField,
-  valueOfField,
 } from './value-text.ts';
 
 export interface CrdtValueProps {
-  readonly address: Address;
-  readonly writer: KeyWriter;
   readonly type: CrdtType;
   /** The operation that would create the current value. */
   readonly made: Operation;
-  readonly seen: Seen;
-  readonly changed: () => Promise<void>;
+  readonly operations: Operations;
+  readonly inputs: Inputs;
 }
 
-interface PartProps extends Pick<CrdtValueProps, 'made'> {
-  readonly draftId: string;
-  readonly isBusy: boolean;
-  /** `check` throws if the current state is not the one that the user saw. `done` is called once stored and shown. */
-  readonly apply: (operation: Operation, done?: () => void, check?: (current: Operation) => void) => void;
+interface PartProps extends CrdtValueProps {
+  /** Set if the part is a field of a map. */
+  readonly field?: string;
 }
 
-/** Operations are sent one at a time and in order, so that the user can type on while they take their time. */
-export function CrdtValue({ address, writer, type, made, seen, changed }: CrdtValueProps): VNode {
-  const queue = useRef(Promise.resolve());
-  const [waiting, setWaiting] = useState(0);
-  const [error, setError] = useState<unknown>(undefined);
-  const apply: PartProps['apply'] = (operation, done, check) => {
-    if (waiting === 0) setError(undefined);
-    setWaiting((count) => count + 1);
-    queue.current = queue.current
-      .then(() => writer.update(type, operation, seen, check).finally(changed))
-      .then(done, setError)
-      .finally(() => setWaiting((count) => count - 1));
-  };
-  const Part = PARTS[type];
-  return (
-    <>
-      <Part draftId={JSON.stringify([address, type])} made={made} isBusy={waiting > 0} apply={apply} />
-      <Outcome error={error} />
-    </>
-  );
-}
-
-interface Additions {
-  /** `parts`: a member, or the name and text of a field. */
-  readonly add: (parts: readonly string[]) => void;
-  readonly unconfirmed: VNode | false;
-}
-
-/** Keeps what was entered until it is stored, so that its input is free for the next entry at once. */
-function useAdditions(
-  { draftId, isBusy }: Pick<PartProps, 'draftId' | 'isBusy'>,
-  send: (parts: readonly string[], done: () => void) => void,
-): Additions {
-  const [entries = [], keep, latest] = useUnsaved<readonly (readonly string[])[]>(`${draftId} additions`);
-  const start = (parts: readonly string[]): void =>
-    send(parts, () => {
-      const rest = latest()?.filter((entry) => entry !== parts);
-      keep(rest?.length === 0 ? undefined : rest);
-    });
-  const add = (parts: readonly string[]): void => {
-    keep([...(latest() ?? []), parts]);
-    start(parts);
-  };
-  const unconfirmed = entries.length > 0 && (
-    <div class="row additions" role="status">
-      <span>
-        {isBusy ? 'Adding' : 'Not confirmed'}:{' '}
-        <span class="mono">{entries.map((parts) => parts.join(' = ')).join(', ')}</span>
-      </span>
-      {!isBusy && (
-        <>
-          <button type="button" onClick={() => entries.forEach(start)}>
-            Try again
-          </button>
-          <DestructiveButton onClick={() => keep(undefined)}>Discard</DestructiveButton>
-        </>
-      )}
-    </div>
-  );
-  return { add, unconfirmed };
+export function CrdtValue(props: CrdtValueProps): VNode {
+  const Part = PARTS[props.type];
+  return <Part {...props} />;
 }
 
 const PARTS: Readonly<Record<CrdtType, (props: PartProps) => VNode>> = { counter: Counter, set: Members, map: Fields };
@@ -105,10 +45,11 @@ export const DATA_TYPES = Object.keys(PARTS);
 
 export const isDataType = (name: string): name is CrdtType => Object.hasOwn(PARTS, name);
 
-function Counter({ made, isBusy, apply }: PartProps): VNode {
+function Counter({ type, field, made, operations: { isBusy, submit } }: PartProps): VNode {
   const [step, setStep] = useState('1');
   const amount = Number(step);
   const isInteger = step !== '' && Number.isSafeInteger(amount);
+  const increment = (by: number): void => submit(type, { kind: 'increment', field, by });
   return (
     <div class="row counter">
       <output>{Number(made.increment ?? 0).toLocaleString('en')}</output>
@@ -116,10 +57,10 @@ function Counter({ made, isBusy, apply }: PartProps): VNode {
         Step
         <input inputMode="numeric" size={5} value={step} onInput={(event) => setStep(event.currentTarget.value)} />
       </label>
-      <button type="button" disabled={isBusy || !isInteger} onClick={() => apply({ increment: -amount })}>
+      <button type="button" disabled={isBusy || !isInteger} onClick={() => increment(-amount)}>
         Subtract
       </button>
-      <button type="button" disabled={isBusy || !isInteger} onClick={() => apply({ increment: amount })}>
+      <button type="button" disabled={isBusy || !isInteger} onClick={() => increment(amount)}>
         Add
       </button>
     </div>
@@ -129,19 +70,25 @@ function Counter({ made, isBusy, apply }: PartProps): VNode {
 /** Larger sets are better searched by a program. */
 const MEMBERS_SHOWN = 500;
 
-function Members({ draftId, made, isBusy, apply }: PartProps): VNode {
-  const [text = '', keep, latest] = useUnsaved<string>(`${draftId} member`);
+function Members({ type, field, made, operations: { isBusy, submit }, inputs }: PartProps): VNode {
+  const slot = { role: 'member', field } as const;
+  const typed = (): string => inputs.get(slot)?.text ?? '';
+  const text = typed();
+  const enter = (text: string): void => inputs.set(slot, { text });
   const stops = useOneStop<HTMLUListElement>();
   const members = (made.add ?? []) as readonly string[];
   const { rows, handlers } = useSteadyRows(members.slice(0, MEMBERS_SHOWN).map((member) => [member, undefined]));
-  const { add, unconfirmed } = useAdditions({ draftId, isBusy }, (added, done) => apply({ add: added }, done));
-  const submit = (): void => {
-    const member = latest();
-    if (member !== undefined) add([member]);
-    keep(undefined);
+  const add = (): void => {
+    if (typed() !== '') submit(type, { kind: 'add', field, member: typed() });
+    enter('');
+  };
+  const remove = (member: string): void => {
+    // Keeps the row of a field that loses its last member.
+    enter(text);
+    submit(type, { kind: 'remove', field, member });
   };
   return (
-    <Form onSubmit={submit}>
+    <Form onSubmit={add}>
       <ul class="members" ref={stops} {...handlers}>
         {rows.map(({ name: member, isRemoved }) => (
           <li key={member} class={isRemoved ? 'removed' : ''}>
@@ -152,7 +99,7 @@ function Members({ draftId, made, isBusy, apply }: PartProps): VNode {
               class="quiet"
               disabled={isBusy}
               aria-label={`Remove ${member}`}
-              onClick={() => apply({ remove: [member] })}
+              onClick={() => remove(member)}
             >
               ×
             </DestructiveButton>
@@ -165,54 +112,39 @@ function Members({ draftId, made, isBusy, apply }: PartProps): VNode {
         </p>
       )}
       <div class="row">
-        <Text label="New member" value={text} onInput={(next) => keep(next === '' ? undefined : next)} />
+        <Text label="New member" value={text} onInput={enter} />
         <button type="submit" disabled={text === ''}>
           Add
         </button>
       </div>
-      {unconfirmed}
     </Form>
   );
 }
 
-const NO_FIELD = { name: '', text: '' };
+const NEW_FIELD = { role: 'field' } as const;
 
-function fieldsIn(made: Operation): Readonly<Record<string, Operation>> {
-  return (made.update ?? {}) as Readonly<Record<string, Operation>>;
-}
-
-const holds = (field: Operation, text: string): boolean => 'assign' in field && textOfField(field.assign) === text;
-
-function Fields({ draftId, made, isBusy, apply }: PartProps): VNode {
-  const [field = NO_FIELD, keep] = useUnsaved<typeof NO_FIELD>(`${draftId} field`);
-  const { name, text } = field;
-  const { rows, handlers } = useSteadyRows(Object.entries(fieldsIn(made)));
-  const { add, unconfirmed } = useAdditions({ draftId, isBusy }, ([name = '', text = ''], done) => {
-    const assign = valueOfField(text);
-    apply({ update: { [name]: { assign } } }, done, (current) => {
-      const found = Object.hasOwn(fieldsIn(current), name) ? fieldsIn(current)[name] : undefined;
-      if (found !== undefined && !holds(found, textOfField(assign)))
-        throw new Error(`The field ${name} is there already: change it in the list above.`);
-    });
-  });
-  const enter = (name: string, text: string): void => keep(name === '' && text === '' ? undefined : { name, text });
-  const submit = (): void => {
-    if (name === '') return;
-    add([name, text]);
-    keep(undefined);
+function Fields(props: PartProps): VNode {
+  const { type, made, operations, inputs } = props;
+  const { isBusy, submit } = operations;
+  const { name = '', text = '' } = inputs.get(NEW_FIELD) ?? {};
+  const { rows, handlers } = useSteadyRows([...shownFields(made, inputs)]);
+  const enter = (name: string, text: string): void => inputs.set(NEW_FIELD, { name, text });
+  const add = (): void => {
+    const { name: field = '', text = '' } = inputs.get(NEW_FIELD) ?? {};
+    if (field === '') return;
+    submit(type, { kind: 'create', field, text });
+    enter('', '');
   };
+  const remove = (field: string): void =>
+    submit(type, { kind: 'drop', field }, () => {
+      for (const input of inputs.all()) if (input.field === field) inputs.set(input, undefined);
+    });
   return (
     <>
       <table class="fields" {...handlers}>
         <tbody>
           {rows.map(({ name: field, content: part, isRemoved }) => {
-            const own: PartProps = {
-              draftId: JSON.stringify([draftId, field]),
-              made: part,
-              isBusy,
-              apply: (operation, done, check) =>
-                apply({ update: { [field]: operation } }, done, (current) => check?.(fieldsIn(current)[field] ?? {})),
-            };
+            const own = { ...props, field, made: part };
             return (
               <tr key={field} class={isRemoved ? 'removed' : ''}>
                 <th scope="row" class="mono">
@@ -228,7 +160,7 @@ function Fields({ draftId, made, isBusy, apply }: PartProps): VNode {
                     class="quiet"
                     disabled={isBusy}
                     aria-label={`Remove ${field}`}
-                    onClick={() => apply({ remove: [field] })}
+                    onClick={() => remove(field)}
                   >
                     Remove
                   </DestructiveButton>
@@ -238,44 +170,41 @@ function Fields({ draftId, made, isBusy, apply }: PartProps): VNode {
           })}
         </tbody>
       </table>
-      <Form class="row" onSubmit={submit}>
+      <Form class="row" onSubmit={add}>
         <Text label="New field" value={name} onInput={(next) => enter(next, text)} />
         <Lines label="Its value: text or JSON" value={text} onInput={(next) => enter(name, next)} />
         <button type="submit" disabled={name === ''}>
           Add
         </button>
         {isKeptAsText(text) && <small>{KEPT_AS_TEXT}</small>}
+        {isBrokenJson(text) && <small class="trouble">{BROKEN_JSON}</small>}
       </Form>
-      {unconfirmed}
     </>
   );
 }
 
 const KEPT_AS_TEXT = 'That is too long for a number: it is kept as text.';
+const BROKEN_JSON = 'That is not valid JSON: it is kept as text.';
 
-interface Typed {
-  readonly text: string;
-  /** The text that it replaces. */
-  readonly from: string;
-}
-
-function Register({ draftId, made, isBusy, apply }: PartProps): VNode {
+function Register({ field, made, operations: { isBusy, assign }, inputs }: Required<PartProps>): VNode {
+  const slot = { role: 'value', field } as const;
+  const keep = (typed: Typed | undefined): void => inputs.set(slot, typed);
   const current = textOfField(made.assign);
-  const [typed, keep, latest] = useUnsaved<Typed>(draftId);
-  const { text, from } = typed ?? { text: current, from: current };
+  const typed = inputs.get(slot);
+  const { text = current, from = current } = typed ?? {};
   const { kept, converted } = readingsOfField(text, made.assign);
   // The user's own write is no conflict, whether it is under way or its response was lost.
-  const isLate = from !== current && !isBusy && !(kept !== undefined && holds(made, textOfField(kept.value)));
+  const isLate = from !== current && !isBusy && !showsText(made, text);
   const isChanged = typed !== undefined && !isLate;
-  const save = (assign: unknown): void => {
-    const stored = textOfField(assign);
-    const done = (): void => {
-      const since = latest();
-      keep(since === undefined || since.text === text ? undefined : { text: since.text, from: stored });
-    };
-    apply({ assign }, done, (found) => {
-      if (!holds(found, latest()?.from ?? from) && !holds(found, stored))
+  const save = (value: unknown): void => {
+    const stored = textOfField(value);
+    const check = (found: Operation): void => {
+      if (!holds(found, inputs.get(slot)?.from ?? from) && !holds(found, stored))
         throw new Error('Somebody else has changed this field meanwhile. Nothing was written: look at both values.');
+    };
+    assign(field, value, check, () => {
+      const since = inputs.get(slot);
+      keep(since === undefined || since.text === text ? undefined : { text: since.text, from: stored });
     });
   };
   const type = (next: string): void => {
@@ -305,6 +234,7 @@ function Register({ draftId, made, isBusy, apply }: PartProps): VNode {
         </div>
       )}
       {isKeptAsText(text, made.assign) && <small>{KEPT_AS_TEXT}</small>}
+      {isChanged && kept !== undefined && isBrokenJson(text) && <small class="trouble">{BROKEN_JSON}</small>}
       {isLate && (
         <div class="question" role="alert">
           <p>Somebody else has changed it to:</p>

@@ -4,6 +4,7 @@ import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
 import { parseExact } from '../../core/text/exact-json.ts';
 import { Problem, request, sendJson, Unreachable } from '../api.ts';
 import { draftOf, EMPTY, fieldsOf, haveSameExpiries } from './draft.ts';
+import { withOwnExpiry } from './hash-expiry.ts';
 import type { Version } from './value-text.ts';
 
 export interface Seen {
@@ -13,6 +14,8 @@ export interface Seen {
   /** The description of a Redis collection that is too large to read. It has an ETag, but no versions. */
   readonly tooLarge?: string;
 }
+
+export const exists = ({ versions, tooLarge }: Seen): boolean => versions.length > 0 || tooLarge !== undefined;
 
 interface Result extends Partial<Version>, Pick<Seen, 'context' | 'etag'> {
   readonly status: number;
@@ -108,7 +111,7 @@ function labelled({ message, document: { field } }: Problem): string {
 }
 
 function seenIn({ status, siblings, context, etag, ...version }: Result): Seen {
-  const versions = siblings ?? (status === 200 ? [version as Version] : []);
+  const versions = (siblings ?? (status === 200 ? [version as Version] : [])).map(withOwnExpiry);
   return { versions, ...(context !== undefined && { context }), ...(etag !== undefined && { etag }) };
 }
 

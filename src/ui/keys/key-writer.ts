@@ -1,84 +1,105 @@
-/** Optimistic concurrency control for one key, and retries that are applied once. */
+/**
+ * Optimistic concurrency control for one key: each write first reads what others have done. A change between the two
+ * requests becomes a sibling, or makes the write fail in a linearizable bucket; it is lost only with last write wins.
+ */
 
+import type { EffectiveProperties } from '../../admin/api.ts';
 import type { CrdtType } from '../../core/versions/version.ts';
-import { Problem, wordsOf } from '../api.ts';
+import { getJson, Problem } from '../api.ts';
+import { rights } from '../rights.ts';
+import { type AttemptRecord, Forgotten, isForgotten, sendOnce } from './attempts.ts';
 import { type Draft, fieldsOf, isHeldBy, withPresentExpiry } from './draft.ts';
-import { type Address, conditionOf, inspectKey, isSameValue, newName, operate, type Seen } from './key-client.ts';
+import { type Address, conditionOf, exists, inspectKey, isSameValue, type Seen } from './key-client.ts';
 import type { Operation } from './value-text.ts';
 
 /** Reads from a single replica may miss the latest write. */
 const QUORUM = '?r=quorum';
 
-export class KeyWriter {
-  /** The latest write, until it has succeeded. If the user repeats it, it gets the same idempotency key. */
-  private unconfirmed: { readonly intent: string; readonly name: string } | undefined;
+export interface Replacement {
+  readonly seen: Seen;
+  readonly draft: Draft;
+  /** The draft of an unconfirmed write. If the key holds it, that is the user's own change. */
+  readonly sent: Draft | undefined;
+}
 
-  constructor(private readonly address: Address) {}
+/** Replaces `seen` by the draft. If others have changed the key since, writes nothing, and returns the current state. */
+export async function replaceValue(
+  address: Address,
+  { seen, draft, sent }: Replacement,
+  record: AttemptRecord,
+): Promise<Seen | undefined> {
+  const current = await inspectKey(address, QUORUM);
+  const put = (replaced: Seen): Promise<Seen | undefined> => {
+    const fields = fieldsOf(withPresentExpiry(draft, seen.versions, replaced.versions));
+    return writeIf(address, { op: 'put', ...fields, ...conditionOf(replaced) }, record);
+  };
+  if (isSameValue(current, seen) || [draft, sent].some((own) => own && isHeldBy(current.versions, own)))
+    return put(current);
+  // With its outdated ETag, a retry stores nothing, but succeeds if the first attempt has. A context would store it.
+  const attempt = record.get();
+  return attempt !== undefined && !isForgotten(attempt) && current.context === undefined ? put(seen) : current;
+}
 
-  /**
-   * Replaces `seen` by the draft, or deletes it without one. If others have changed the key since, nothing is written,
-   * and the current state is returned. A change between the two requests becomes a sibling, or makes the write fail in a
-   * linearizable bucket; it is lost only with last write wins.
-   */
-  async change(seen: Seen, draft: Draft | undefined): Promise<Seen | undefined> {
-    const current = await inspectKey(this.address, QUORUM);
-    if (!isSameValue(current, seen)) {
-      // These two are no conflicts, and are what an attempt leaves whose response was lost.
-      if (draft === undefined && !exists(current)) return undefined;
-      if (draft === undefined || !isHeldBy(current.versions, draft)) return current;
-    }
-    const fields = draft && fieldsOf(withPresentExpiry(draft, seen.versions, current.versions));
-    const item = { op: draft === undefined ? 'delete' : 'put', ...fields, ...conditionOf(current) };
-    try {
-      await this.write(item, item);
-      return undefined;
-    } catch (error) {
-      if (error instanceof Problem && error.status === 412) return inspectKey(this.address);
-      throw error;
-    }
-  }
+/** Deletes `seen`, or without it whatever the key holds. Returns the current state instead, as {@link replaceValue}. */
+export async function deleteKey(
+  address: Address,
+  seen: Seen | undefined,
+  record: AttemptRecord,
+): Promise<Seen | undefined> {
+  if (seen === undefined) return writeIf(address, { op: 'delete' }, record);
+  const current = await inspectKey(address, QUORUM);
+  if (!exists(current)) return undefined;
+  // Increments are no conflict: a counter that is in use never stays as the user saw it.
+  if (isCounter(seen) && isCounter(current)) return deleteKey(address, undefined, record);
+  return isSameValue(current, seen) ? writeIf(address, { op: 'delete', ...conditionOf(current) }, record) : current;
+}
 
-  /**
-   * Applies an operation to a CRDT, and keeps its expiry time. Concurrent changes are merged: elements that `seen` does
-   * not contain are not removed. `check` may reject by throwing, based on the state just before.
-   */
-  async update(type: CrdtType, operation: Operation, seen: Seen, check?: (current: Operation) => void): Promise<void> {
-    const { versions } = await inspectKey(this.address, QUORUM);
-    const current = versions.find((one) => one.type === type);
-    if (current === undefined && seen.versions.length > 0)
-      throw new Error('Meanwhile it has expired, or somebody else has deleted it. Nothing was changed.');
-    check?.(current?.operation ?? {});
-    const { context } = seen;
-    const expiry = current && { expires: current.expires ?? 'never' };
-    // Others may have undone any other operation since its first attempt, so its repetition must be applied anew.
-    const asked = JSON.stringify(operation).includes('"increment":') ? operation : { name: newName() };
-    await this.write({ op: 'update', type, operation, ...(context && { context }), ...expiry }, asked);
-  }
+const isCounter = ({ versions }: Seen): boolean => versions.length === 1 && versions[0]?.type === 'counter';
 
-  /** `asked`: the part of the item by which a repetition is recognised. */
-  private async write(item: object, asked: object): Promise<void> {
-    const { bucket, key } = this.address;
-    const intent = JSON.stringify(asked);
-    if (this.unconfirmed?.intent !== intent) this.unconfirmed = { intent, name: newName() };
-    try {
-      await operate(bucket, { ...item, key, idempotencyKey: this.unconfirmed.name }, []);
-    } catch (error) {
-      if (mayBeApplied(error))
-        throw new Error(
-          `${wordsOf(error)} The change may have been applied. If you repeat it now, it does not count twice.`,
-        );
-      // A mismatch means that an earlier attempt was applied, with another context or expiry.
-      if (!(error instanceof Problem && error.code === 'idempotency-mismatch')) throw error;
-    }
-    this.unconfirmed = undefined;
+/** Returns the current state if the item's condition does not hold. */
+async function writeIf(address: Address, item: object, record: AttemptRecord): Promise<Seen | undefined> {
+  try {
+    await sendOnce(address, item, record);
+    return undefined;
+  } catch (error) {
+    if (error instanceof Problem && error.status === 412) return inspectKey(address);
+    // The user has been told, and decides anew.
+    if (error instanceof Forgotten) record.set(undefined);
+    throw error;
   }
 }
 
-export const exists = ({ versions, tooLarge }: Seen): boolean => versions.length > 0 || tooLarge !== undefined;
+export interface Update {
+  readonly type: CrdtType;
+  readonly operation: Operation;
+  /** What the user saw. Elements that its context does not cover are not removed. */
+  readonly seen: Seen;
+  /** May reject by throwing, based on the operation that would create the current value. */
+  readonly check?: ((current: Operation) => void) | undefined;
+}
 
-/** The error of a proxy has no outcome. */
-function mayBeApplied(error: unknown): boolean {
-  if (!(error instanceof Problem)) return true;
-  const { outcome } = error.document;
-  return outcome === undefined ? error.status >= 500 : outcome === 'unknown';
+/** Applies an operation to a CRDT, and keeps its expiry time. */
+export async function updateCrdt(address: Address, update: Update, record?: AttemptRecord): Promise<void> {
+  const { type, operation, seen, check } = update;
+  const [{ versions }, isRenewed] = await Promise.all([
+    inspectKey(address, QUORUM),
+    mayRenewExpiry(address).catch(() => true),
+  ]);
+  const [current, shown] = [versions, seen.versions].map((some) => some.find((one) => one.type === type));
+  if (current === undefined && shown?.expires !== undefined && Date.parse(shown.expires) <= Date.now())
+    throw new Error('Meanwhile it has expired. Nothing was changed.');
+  check?.(current?.operation ?? {});
+  // An expiry that is sent needlessly would undo one that another client sets at this moment. A set or map without
+  // members reads as missing, and continues as the user saw it.
+  const kept = current === undefined ? shown : isRenewed ? current : undefined;
+  const expiry = kept && { expires: kept.expires ?? 'never' };
+  const { context } = seen;
+  await sendOnce(address, { op: 'update', type, operation, ...(context && { context }), ...expiry }, record);
+}
+
+/** Whether an operation without an expiry may get that of the bucket. Only administrators can read its properties. */
+async function mayRenewExpiry({ bucket }: Address): Promise<boolean> {
+  if (rights.value?.admin === false) return true;
+  const { ttl } = await getJson<EffectiveProperties>(`/v1/buckets/${encodeURIComponent(bucket)}`);
+  return ttl !== undefined;
 }

@@ -1,59 +1,66 @@
 import type { VNode } from 'preact';
-import { useState } from 'preact/hooks';
-import { count, since } from '../format.ts';
-import { blankFor, type Draft, draftOf, type Edited, editedFrom, offersFor } from './draft.ts';
+import { count, moment, since } from '../format.ts';
+import {
+  type Draft,
+  draftOf,
+  type Edited,
+  editedFrom,
+  haveSameBytes,
+  haveSameContent,
+  notesOf,
+  storedFrom,
+} from './draft.ts';
+import { blankFor, mergeOffer } from './offers.ts';
+import type { Work } from './use-edit.ts';
 import { ValueForm, type ValueFormProps } from './value-form.tsx';
 import type { Version } from './value-text.ts';
 import { ValueView } from './value-view.tsx';
 
-export interface MergeProps extends Pick<ValueFormProps, 'edit' | 'write' | 'cancel'> {
+export interface MergeProps extends Pick<ValueFormProps, 'write' | 'cancel'> {
   readonly name: string;
   readonly versions: readonly Version[];
-  /** The replacement, once the user has selected or typed something. */
-  readonly draft: Edited | undefined;
+  /** Undefined until the user has selected or typed something. */
+  readonly work: Work | undefined;
+  readonly base: Draft | undefined;
   readonly isWritable: boolean;
-  /** The user's draft, if others have changed the key first. */
-  readonly mine?: Draft | undefined;
+  readonly edit: (draft: Edited, left?: Edited) => void;
 }
 
 /** Conflicting values side by side with their differences, and an editor for their replacement. */
-export function Merge({ name, versions, draft, isWritable, mine, edit, write, cancel }: MergeProps): VNode {
-  const own = mine && { ...plain(mine), lastModified: new Date().toISOString() };
-  const all = own === undefined ? versions : [...versions, own];
-  const newest = versions.toSorted((a, b) => Date.parse(b.lastModified) - Date.parse(a.lastModified))[0];
-  const offers = all.length > 1 ? offersFor(all).slice(own === undefined ? 0 : 1) : [];
-  // The user's own text, after another value was selected.
-  const [left, setLeft] = useState<Edited | undefined>(undefined);
-  const take = (next: Draft): void => {
-    const offered = [...all.map(draftOf), ...offers.map((offer) => offer.draft)].map((one) => editedFrom(one).value);
-    if (draft !== undefined && !offered.includes(draft.value)) setLeft(draft);
-    edit(editedFrom(next));
+export function Merge({ name, versions, work, base, isWritable, edit, write, cancel }: MergeProps): VNode {
+  const { draft, conflict, left } = work ?? {};
+  const byAge = versions.toSorted((a, b) => Date.parse(a.lastModified) - Date.parse(b.lastModified));
+  const newest = byAge.at(-1);
+  const own = conflict === undefined ? [] : [conflict.mine];
+  const sides = [...byAge.map(draftOf), ...own];
+  const shown = [...versions.map(draftOf), ...own];
+  const offer = mergeOffer(sides, base);
+  /** An expiry that the user has typed applies to whichever value is taken. */
+  const take = (next: Edited): void => {
+    const offered = [...sides, offer?.draft, blankFor(sides, base)];
+    const isWritten = draft !== undefined && !offered.some((one) => one && haveSameBytes(one, storedFrom(draft)));
+    edit({ ...next, ttl: draft?.ttl ?? '' }, isWritten ? draft : undefined);
   };
+  const heading = (version: Version | undefined, i: number): VNode =>
+    version === undefined ? (
+      <b>Yours</b>
+    ) : (
+      <>
+        <b>{conflict === undefined ? `Value ${i + 1}` : 'There now'}</b>
+        <small>
+          {since(version.lastModified)} ago{versions.length > 1 && version === newest && ', newest'}
+        </small>
+      </>
+    );
   return (
     <>
       <p>
-        {mine === undefined
+        {conflict === undefined
           ? `${count(versions.length, 'client')} wrote concurrently. All values are kept until one replaces them.`
-          : 'Somebody else has changed this key since you read it. Nothing was written yet.'}
-        {all.length > 1 && ' Differences between the values are marked.'}
+          : `Somebody else has changed this key since you read it. ${conflict.isUnsure ? UNSURE : 'Nothing was written yet.'}`}
+        {sides.length > 1 && ' Differences between the values are marked.'}
       </p>
       <div class="siblings">
-        {versions.map((version, i) => (
-          <article key={`${version.lastModified} ${i}`} aria-label={`Value ${i + 1}`}>
-            <header>
-              <b>{mine === undefined ? `Value ${i + 1}` : 'There now'}</b>
-              <small>
-                {since(version.lastModified)} ago{versions.length > 1 && version === newest && ', newest'}
-              </small>
-              {isWritable && (
-                <button type="button" class="quiet" onClick={() => take(draftOf(version))}>
-                  Take this
-                </button>
-              )}
-            </header>
-            <ValueView name={name} version={version} others={all.filter((one) => one !== version)} />
-          </article>
-        ))}
         {versions.length === 0 && (
           <article>
             <header>
@@ -62,38 +69,58 @@ export function Merge({ name, versions, draft, isWritable, mine, edit, write, ca
             <p>Nothing: the key was deleted, or has expired.</p>
           </article>
         )}
-        {mine !== undefined && own !== undefined && (
-          <article>
-            <header>
-              <b>Yours</b>
-              <button type="button" class="quiet" onClick={() => take(mine)}>
-                Take this
-              </button>
-            </header>
-            <ValueView name={name} version={own} others={versions} />
-          </article>
-        )}
+        {shown.map((side, i) => {
+          const others = shown.filter((other) => other !== side);
+          return (
+            <article key={`${versions[i]?.lastModified} ${i}`} aria-label={versions[i] && `Value ${i + 1}`}>
+              <header>
+                {heading(versions[i], i)}
+                {isWritable && (
+                  <button type="button" class="quiet" onClick={() => take(editedFrom(side))}>
+                    Take this
+                  </button>
+                )}
+              </header>
+              <Properties side={side} others={others} />
+              <ValueView name={name} version={side} others={others} />
+            </article>
+          );
+        })}
       </div>
       {isWritable && (
         <>
           <h3>Replacement value</h3>
-          {(offers.length > 0 || left !== undefined) && (
-            <div class="row">
-              {offers.map((offer) => (
-                <button key={offer.name} type="button" onClick={() => take(offer.draft)}>
-                  {offer.name}
-                </button>
-              ))}
-              {left !== undefined && left.value !== draft?.value && (
-                <button type="button" onClick={() => edit(left)}>
-                  What you had written
-                </button>
-              )}
-            </div>
+          <div class="row">
+            {conflict === undefined && newest !== undefined && (
+              <button type="button" onClick={() => take(editedFrom(draftOf(newest)))}>
+                Newest
+              </button>
+            )}
+            {offer !== undefined && (
+              <button type="button" onClick={() => take(editedFrom(offer.draft))}>
+                {offer.name}
+              </button>
+            )}
+            {left !== undefined && draft !== undefined && !haveSameContent(left, draft) && (
+              <button type="button" onClick={() => take(left)}>
+                What you had written
+              </button>
+            )}
+          </div>
+          {offer !== undefined && offer.clashes.length > 0 && (
+            <p class="trouble">
+              The values contradict each other. Check these in the result:{' '}
+              {offer.clashes
+                .slice(0, CLASHES_SHOWN)
+                .map((path) => (path === '' ? 'the list’s items' : path))
+                .join(', ')}
+              {offer.clashes.length > CLASHES_SHOWN && ', and more'}.
+            </p>
           )}
           {draft === undefined && <p class="soft">Nothing is chosen yet: take a value, or write one.</p>}
+          {draft !== undefined && notesOf(draft).length > 0 && <p class="soft">Notes: {notesOf(draft).join(', ')}</p>}
           <ValueForm
-            draft={draft ?? blankFor(all)}
+            draft={draft ?? blankFor(sides, base)}
             edit={edit}
             verb="Replace them"
             isReady={draft !== undefined}
@@ -107,7 +134,23 @@ export function Merge({ name, versions, draft, isWritable, mine, edit, write, ca
   );
 }
 
-function plain({ value, valueBase64, contentType, meta, expires }: Draft): Omit<Version, 'lastModified'> {
-  const end = expires === undefined || expires === 'never' ? {} : { expires };
-  return { contentType, meta, ...end, ...(value === undefined ? { valueBase64: valueBase64 ?? '' } : { value }) };
+const UNSURE = 'Your unconfirmed write may have come first, so their value may already contain your change.';
+const CLASHES_SHOWN = 20;
+
+/** What a value has besides its bytes. */
+function Properties({ side, others }: { readonly side: Draft; readonly others: readonly Draft[] }): VNode {
+  const shared = others.map(propertiesOf);
+  return (
+    <p class="soft">
+      {propertiesOf(side).map((text, i) => [
+        i > 0 && ' · ',
+        shared.every((texts) => texts.includes(text)) ? text : <mark key={text}>{text}</mark>,
+      ])}
+    </p>
+  );
+}
+
+function propertiesOf(draft: Draft): readonly string[] {
+  const { contentType, expires = 'never' } = draft;
+  return [contentType, ...(expires === 'never' ? [] : [`expires ${moment(expires)}`]), ...notesOf(draft)];
 }

@@ -7,8 +7,9 @@ interface CollectionForm {
   readonly fits: (json: unknown) => boolean;
 }
 
+export const HASH_TYPE = 'application/vnd.quorate.hash+json';
 /** The member of a hash that has the expiry times of its fields. */
-const EXPIRIES = '\0expires';
+export const EXPIRIES = '\0expires';
 
 const isText = (json: unknown): boolean => typeof json === 'string';
 const isNumber = (json: unknown): boolean => typeof json === 'number';
@@ -18,7 +19,7 @@ const isObject = (json: unknown): json is Readonly<Record<string, unknown>> =>
 const hasOnly = (json: object, fits: CollectionForm['fits']): boolean =>
   Object.keys(json).length > 0 && Object.values(json).every(fits);
 
-function isHash(json: unknown): boolean {
+export function isHash(json: unknown): boolean {
   if (!isObject(json)) return false;
   const { [EXPIRIES]: expiries, ...fields } = json;
   if (!hasOnly(fields, isText)) return false;
@@ -38,7 +39,7 @@ const FORMS = new Map<string, CollectionForm>([
   ['application/vnd.quorate.list+json', STRINGS],
   ['application/vnd.quorate.set+json', STRINGS],
   [
-    'application/vnd.quorate.hash+json',
+    HASH_TYPE,
     { expected: 'an object with a string in quotes for each field, and expiries only for these', fits: isHash },
   ],
   [

@@ -7,8 +7,9 @@ import { Form, Outcome, Text, takeFocus } from '../shared.tsx';
 import { withLineEnds, withPlainEnds } from '../text-diff.ts';
 import { useAction } from '../use-poll.ts';
 import { type Draft, type Edited, storedFrom } from './draft.ts';
+import { expiredFieldsOf } from './hash-expiry.ts';
 import { collectionProblem, isCollection } from './redis-collection.ts';
-import { isJson, requiresJson, toBase64 } from './value-text.ts';
+import { isBrokenJson, isJson, requiresJson, toBase64 } from './value-text.ts';
 
 export interface ValueFormProps {
   readonly draft: Edited;
@@ -37,6 +38,8 @@ export function ValueForm({
   const refusal = isReady ? collectionProblem(contentType, value) : undefined;
   const isWrong =
     isReady && refusal === undefined && value !== undefined && requiresJson(contentType) && !isJson(value);
+  const isDoubtful = refusal === undefined && value !== undefined && isBrokenJson(value);
+  const expired = expiredFieldsOf(draft);
   const change = (changes: Partial<Edited>): void => {
     setAsked(false);
     edit({ ...draft, ...changes });
@@ -67,7 +70,15 @@ export function ValueForm({
           />
         )}
         {refusal !== undefined && <p class="trouble">{refusal}</p>}
-        {isWrong && !isAsked && <p class="trouble">This is not valid JSON.</p>}
+        {(isWrong || isDoubtful) && !isAsked && (
+          <p class="trouble">This is not valid JSON{!isWrong && ': it is kept as text'}.</p>
+        )}
+        {expired.length > 0 && (
+          <p class="trouble">
+            Redis clients do not see these fields, which have expired: {expired.join(', ')}. To keep one, remove its
+            time.
+          </p>
+        )}
         <div class="row">
           <Text label="Content type" value={contentType} onInput={(next) => change({ contentType: next })} />
           <Text

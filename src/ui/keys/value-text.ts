@@ -44,6 +44,9 @@ export function isJson(text: string): boolean {
 /** Whether the text is a JSON object or list. Other JSON is readable as it is. */
 export const isDocument = (text: string): boolean => /^\s*[[{]/.test(text) && isJson(text);
 
+/** Whether the text begins like a JSON object or list, but is none. */
+export const isBrokenJson = (text: string): boolean => /^\s*[[{]/.test(text) && !isJson(text);
+
 export const requiresJson = (contentType: string): boolean =>
   /^\s*(application|text)\/([^;\s]+\+)?json\s*(;|$)/i.test(contentType);
 
@@ -90,7 +93,7 @@ export function partsOf(text: string): readonly { readonly name: string; readonl
   return parts;
 }
 
-export function bytesOf({ value, valueBase64 = '' }: Pick<Version, 'value' | 'valueBase64'>): Uint8Array<ArrayBuffer> {
+export function bytesOf({ value, valueBase64 = '' }: Content): Uint8Array<ArrayBuffer> {
   if (value !== undefined) return new TextEncoder().encode(value);
   return Uint8Array.from(atob(valueBase64), (character) => character.charCodeAt(0));
 }
@@ -115,8 +118,22 @@ export function hexLines(bytes: Uint8Array): string {
   return lines.join('\n');
 }
 
-/** Formats a map's field for editing: strings that are not JSON are shown without quotes. */
+/** `made`: the operation that would create a map. */
+export function fieldsIn(made: Operation): ReadonlyMap<string, Operation> {
+  return new Map(Object.entries((made.update ?? {}) as Readonly<Record<string, Operation>>));
+}
 
+/** Whether a field of a map has the plain value that is formatted so. */
+export const holds = (field: Operation, text: string): boolean =>
+  'assign' in field && textOfField(field.assign) === text;
+
+/** Whether saving the typed text would leave the field as it is. */
+export function showsText(field: Operation, text: string): boolean {
+  const { kept } = readingsOfField(text, field.assign);
+  return kept !== undefined && holds(field, textOfField(kept.value));
+}
+
+/** Formats a map's field for editing: strings that are not JSON are shown without quotes. */
 export function textOfField(value: unknown): string {
   if (typeof value === 'string' && !isJson(value)) return value;
   const json = stringifyExact(value) ?? '';
@@ -170,13 +187,16 @@ export function fileName(key: string, contentType: string): string {
   return /\.\w+$/.test(base) || ending === '' ? base : `${base}.${ending}`;
 }
 
-export interface Version {
+export interface Content {
   readonly contentType: string;
-  readonly value?: string;
-  readonly valueBase64?: string;
-  readonly lastModified: string;
-  readonly expires?: string;
+  readonly value?: string | undefined;
+  readonly valueBase64?: string | undefined;
   readonly meta: Readonly<Record<string, string>>;
+}
+
+export interface Version extends Content {
+  readonly lastModified: string;
+  readonly expires?: string | undefined;
   /** Only for counters, sets and maps, with the operation that would create the value. */
   readonly type?: CrdtType;
   readonly operation?: Operation;

@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { readableSize } from '../../core/text/readable-size.ts';
 import { piecesOf } from '../text-diff.ts';
-import { bytesOf, fileName, hexLines, indented, type Version } from './value-text.ts';
+import { bytesOf, type Content, fileName, hexLines, indented } from './value-text.ts';
 
 /** More would make the UI slow, without being useful. */
 const SHOWN_CHARACTERS = 200_000;
@@ -12,9 +12,9 @@ type Form = 'image' | 'JSON' | 'text' | 'bytes';
 
 export interface ValueViewProps {
   readonly name: string;
-  readonly version: Version;
+  readonly version: Content;
   /** Highlights the parts that these versions do not have. */
-  readonly others?: readonly Version[];
+  readonly others?: readonly Content[];
 }
 
 /** The value is untrusted: it is never rendered as HTML, and images cannot run scripts. */
@@ -54,7 +54,7 @@ export function ValueView({ name, version, others = [] }: ValueViewProps): VNode
   );
 }
 
-function textsOf(versions: readonly Version[], shown: (text: string) => string): readonly string[] {
+function textsOf(versions: readonly Content[], shown: (text: string) => string): readonly string[] {
   return versions.flatMap(({ value }) => (value === undefined ? [] : shown(value)));
 }
 

@@ -1,0 +1,130 @@
+/**
+ * Three-way merge of JSON and of lists in plain text. What only one side has changed since the base is taken from that
+ * side, including removals. Without a base, nothing counts as removed.
+ */
+
+import { positionsIn } from '../text-diff.ts';
+import { isDocument, partsOf } from './value-text.ts';
+
+export interface MergedText {
+  readonly text: string;
+  /** The paths at which the sides contradict each other. The empty path is the value itself. */
+  readonly clashes: readonly string[];
+}
+
+/** `texts`: the oldest first. Undefined if they are neither lists nor objects. */
+export function mergeTexts(texts: readonly string[], base?: string): MergedText | undefined {
+  const clashes = new Set<string>();
+  const text = texts.every(isDocument) ? mergeDocuments(texts, base, clashes) : mergePlain(texts, base, clashes);
+  return text === undefined ? undefined : { text, clashes: [...clashes] };
+}
+
+const kindOf = (json: string): string => json.trim().charAt(0);
+
+function mergeDocuments(texts: readonly string[], base: string | undefined, clashes: Set<string>): string | undefined {
+  if (new Set(texts.map(kindOf)).size > 1) return undefined;
+  return texts.reduce((older, newer) => mergeJson({ base, older, newer }, [], clashes) ?? newer);
+}
+
+function mergePlain(texts: readonly string[], base: string | undefined, clashes: Set<string>): string | undefined {
+  const separator = separatorOf(base === undefined ? texts : [base, ...texts]);
+  if (separator === undefined) return undefined;
+  const end = separator === '\n' && texts.every((text) => text.endsWith('\n')) ? '\n' : '';
+  const itemsOf = (text = ''): readonly string[] =>
+    text === '' ? [] : (end === '' ? text : text.replace(/\n$/, '')).split(separator);
+  const merge = (older: readonly string[], newer: readonly string[]): readonly string[] =>
+    mergeLists({ base: itemsOf(base), older, newer }, () => clashes.add(''));
+  return texts.map(itemsOf).reduce(merge).join(separator) + end;
+}
+
+/** The separator between the items of all texts: a line break, or a comma on a single line. */
+function separatorOf(texts: readonly string[]): string | undefined {
+  if (texts.some((text) => text.includes('\n'))) return texts.some((text) => text.includes('\r')) ? undefined : '\n';
+  if (!texts.some((text) => text.includes(','))) return undefined;
+  return texts.every((text) => !/,(?! )/.test(text)) ? ', ' : ',';
+}
+
+interface Sides<T> {
+  readonly base: T;
+  readonly older: T;
+  readonly newer: T;
+}
+
+/** Undefined stands for a missing field. At a clash the newer side wins, but a change wins over a removal. */
+function mergeJson(
+  sides: Sides<string | undefined>,
+  path: readonly string[],
+  clashes: Set<string>,
+): string | undefined {
+  const { base, older, newer } = sides;
+  if (older === newer || older === base) return newer;
+  if (newer === base) return older;
+  const clash = (): unknown => clashes.add(path.join('.'));
+  if (older === undefined || newer === undefined || kindOf(older) !== kindOf(newer) || !isDocument(newer)) {
+    clash();
+    return newer ?? older;
+  }
+  const kind = kindOf(newer);
+  const parts = <T>(read: (found: NonNullable<ReturnType<typeof partsOf>>) => T): Sides<T> => {
+    const of = (json = ''): T => read((kindOf(json) === kind && partsOf(json)) || []);
+    return { base: of(base), older: of(older), newer: of(newer) };
+  };
+  if (kind === '[') {
+    const items = parts((found) => found.map(({ text }) => text));
+    return `[${mergeLists(items, clash).join()}]`;
+  }
+  // Writers differ in the characters that they escape.
+  const fields = parts((found) => new Map(found.map((part) => [String(JSON.parse(part.name)), part])));
+  const merged = Array.from(new Map([...fields.older, ...fields.newer]), ([key, { name }]) => {
+    const [base, older, newer] = [fields.base, fields.older, fields.newer].map((side) => side.get(key)?.text);
+    const text = mergeJson({ base, older, newer }, [...path, key], clashes);
+    return text === undefined ? [] : `${name}:${text}`;
+  });
+  return `{${merged.flat().join()}}`;
+}
+
+/**
+ * As in diff3, the items that both sides have kept divide the lists. Between them stands what either side has added. If
+ * both have replaced one item differently, that is a clash, and both replacements stay.
+ */
+function mergeLists({ base, older, newer }: Sides<readonly string[]>, clash: () => unknown): readonly string[] {
+  const [inOlder, inNewer] = [positionsIn(base, older), positionsIn(base, newer)];
+  const [oldInOlder, oldInNewer] = [new Set(inOlder), new Set(inNewer)];
+  const runs: (readonly string[])[] = [];
+  let [olderStart, newerStart, isDroppedByBoth] = [0, 0, false];
+  for (let i = 0; i <= base.length; i++) {
+    const [olderEnd, newerEnd] = [inOlder[i] ?? older.length, inNewer[i] ?? newer.length];
+    isDroppedByBoth ||= olderEnd < 0 && newerEnd < 0;
+    if (olderEnd < 0 || newerEnd < 0) continue;
+    const some = older.slice(olderStart, olderEnd).filter((_, at) => !oldInOlder.has(olderStart + at));
+    const others = newer.slice(newerStart, newerEnd).filter((_, at) => !oldInNewer.has(newerStart + at));
+    const added = union(some, others);
+    if (isDroppedByBoth && added.length > Math.min(some.length, others.length)) clash();
+    runs.push(added, base.slice(i, i + 1));
+    [olderStart, newerStart, isDroppedByBoth] = [olderEnd + 1, newerEnd + 1, false];
+  }
+  return runs.flat();
+}
+
+/** The older list, with the items that the newer one has more often inserted after their predecessors there. */
+function union(older: readonly string[], newer: readonly string[]): readonly string[] {
+  const surplus = new Map<string, number>();
+  const count = (item: string, by: number): unknown => surplus.set(item, (surplus.get(item) ?? 0) + by);
+  for (const item of newer) count(item, 1);
+  for (const item of older) count(item, -1);
+  const positions = positionsIn(newer, older);
+  const runs: (readonly string[])[] = [];
+  let added: string[] = [];
+  let next = 0;
+  for (const [i, item] of newer.entries()) {
+    const position = positions[i] ?? -1;
+    if (position >= 0) {
+      runs.push(older.slice(next, position), added, [item]);
+      [added, next] = [[], position + 1];
+    } else if ((surplus.get(item) ?? 0) > 0) {
+      added.push(item);
+      count(item, -1);
+    }
+  }
+  return [...runs, older.slice(next), added].flat();
+}

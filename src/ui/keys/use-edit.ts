@@ -1,0 +1,125 @@
+/** The edit of a plain value, from its beginning through conflicts and lost responses until it is stored. */
+
+import { useState } from 'preact/hooks';
+import { useUnsaved } from '../unsaved.ts';
+import type { Attempt, AttemptRecord } from './attempts.ts';
+import {
+  type Draft,
+  draftOf,
+  type Edited,
+  EMPTY,
+  editedFrom,
+  haveSameContent,
+  isHeldBy,
+  storedFrom,
+  withPresentExpiry,
+} from './draft.ts';
+import { type Address, isSameValue, type Seen } from './key-client.ts';
+import { replaceValue } from './key-writer.ts';
+import { mergedMeta } from './offers.ts';
+
+export interface Work {
+  /** The state that the draft replaces. Nothing newer is replaced. */
+  readonly seen: Seen;
+  readonly draft: Edited;
+  readonly conflict?: Conflict | undefined;
+  /** What the user had written before taking one of several values. */
+  readonly left?: Edited | undefined;
+  readonly unconfirmed?: { readonly draft: Draft; readonly attempt: Attempt } | undefined;
+}
+
+/** The user's change of a value. */
+interface Change {
+  /** The value that it began with, if the other values descend from it too. */
+  readonly base: Draft | undefined;
+  readonly mine: Draft;
+}
+
+/** A change that was not written, because others had changed the key first. */
+export interface Conflict extends Change {
+  /** Whether an earlier attempt may have been applied before theirs. */
+  readonly isUnsure: boolean;
+}
+
+export interface Edit {
+  readonly work: Work | undefined;
+  /** The common ancestor of the values that are to be merged, if it is known. */
+  readonly base: Draft | undefined;
+  readonly keep: (work: Work | undefined) => void;
+  /** Returns whether the draft was stored. If not, the work has a conflict. */
+  readonly save: (work: Work, draft: Draft) => Promise<boolean>;
+}
+
+export function useEdit(address: Address, latest: Seen | undefined): Edit {
+  const unsaved = useUnsaved<Work>(address, 'value', (work) => isUntouched(work) || isStored(work, latest));
+  // A write of another client at the same moment becomes a sibling of this change.
+  const [saved, setSaved] = useState<Change | undefined>(undefined);
+  const save = async (work: Work, draft: Draft): Promise<boolean> => {
+    const { seen, unconfirmed } = work;
+    const isRepeated = unconfirmed && haveSameContent(unconfirmed.draft, draft) && unconfirmed.draft.ttl === draft.ttl;
+    const record: AttemptRecord = {
+      get: () => (isRepeated ? unconfirmed.attempt : undefined),
+      set: (attempt) => {
+        const present = unsaved.get();
+        const other = isRepeated ? undefined : unconfirmed;
+        if (present !== undefined) unsaved.set({ ...present, unconfirmed: attempt ? { draft, attempt } : other });
+      },
+    };
+    unsaved.set(work);
+    const found = await replaceValue(address, { seen, draft, sent: unconfirmed?.draft }, record);
+    const base = baseOf(seen, found);
+    // The user may have left the key and come back, and have cancelled the edit or typed on.
+    const present = unsaved.get();
+    if (found === undefined) {
+      if (present?.draft === work.draft) unsaved.set(undefined);
+      setSaved({ base, mine: draft });
+      return true;
+    }
+    if (found.tooLarge !== undefined)
+      throw new Error('Somebody else has changed it, and it is too large to show now. Nothing was written.');
+    if (present?.draft !== work.draft) return false;
+    const mine = withPresentExpiry(draft, seen.versions, found.versions);
+    const meta = mergedMeta([...found.versions, mine], base);
+    const conflict = { base, mine, isUnsure: present.unconfirmed !== undefined };
+    unsaved.set({ seen: found, draft: editedFrom({ ...mine, meta }), conflict });
+    return false;
+  };
+  const kept = unsaved.get();
+  const work = kept && updated(kept, latest);
+  const isSibling = saved && (work?.seen ?? latest)?.versions.some((version) => haveSameContent(version, saved.mine));
+  const change = work?.conflict ?? (isSibling ? saved : undefined);
+  return { work, base: change?.base, keep: unsaved.set, save };
+}
+
+/** A value that is still there has not been replaced by its siblings, so what they lack of it was not removed. */
+function baseOf({ versions: [only, ...more] }: Seen, found: Seen | undefined): Draft | undefined {
+  if (only === undefined || more.length > 0) return undefined;
+  const isThere = found?.versions.some((version) => isSameValue({ versions: [version] }, { versions: [only] }));
+  return isThere ? undefined : draftOf(only);
+}
+
+function isUntouched({ seen: { versions }, draft, conflict, unconfirmed }: Work): boolean {
+  const [only] = versions;
+  if (conflict !== undefined || unconfirmed !== undefined || versions.length > 1) return false;
+  return JSON.stringify(draft) === JSON.stringify(only === undefined ? EMPTY : editedFrom(draftOf(only)));
+}
+
+/** Whether the key has become what the user wants, as after a write whose response was lost. */
+function isStored({ seen, draft, unconfirmed }: Work, latest: Seen | undefined): boolean {
+  if (latest === undefined || isSameValue(seen, latest) || draft.ttl !== (unconfirmed?.draft.ttl ?? '')) return false;
+  return isHeldBy(latest.versions, storedFrom(draft));
+}
+
+/** The work, with the expiry that others have given to the value since the edit began. */
+function updated(work: Work, latest: Seen | undefined): Work {
+  if (latest === undefined || !isSameValue(work.seen, latest)) return work;
+  const present = <D extends Draft>(draft: D): D => withPresentExpiry(draft, work.seen.versions, latest.versions);
+  const { draft, conflict, left } = work;
+  return {
+    ...work,
+    seen: latest,
+    draft: present(draft),
+    conflict: conflict && { ...conflict, mine: present(conflict.mine) },
+    left: left && present(left),
+  };
+}
