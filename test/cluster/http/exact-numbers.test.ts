@@ -85,7 +85,8 @@ it('sends exact numbers in one batch with bytes and reads', async () => {
     { op: 'get', key: 'k' },
     { op: 'get', key: 'k2' },
   ]);
-  expect(results.slice(2)).toMatchObject([{ kind: 'written' }, { value: Buffer.from(MAP) }, { value }]);
+  const values = [Buffer.from(MAP), value].map((bytes) => ({ value: new Uint8Array(bytes) }));
+  expect(results.slice(2)).toMatchObject([{ kind: 'written' }, ...values]);
 });
 
 it('gives programs plain numbers', async () => {
