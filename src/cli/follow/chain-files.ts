@@ -93,9 +93,10 @@ export class ChainWriter {
 
 const hexOf = (checksum: number): string => (checksum >>> 0).toString(16).padStart(CHECKSUM_DIGITS, '0');
 
-/** Ends without an error at a torn end. Errors: FatalError, at a damaged line; those of the operating system. */
+/** Ends without an error at a torn end. Errors: FatalError, at a damaged line or a missing block; those of the operating system. */
 export async function* entriesOf(chain: string, checksum32: Checksum32): AsyncGenerator<PlacedEntry, void> {
-  const { size } = await stat(changesOf(chain));
+  const sizeNow = async (): Promise<number> => (await stat(changesOf(chain)).catch(() => undefined))?.size ?? 0;
+  const size = await sizeNow();
   let [timelineEnd, changesEnd] = [0, 0];
   for await (const line of linesOf(createReadStream(timelineOf(chain)))) {
     const json = bufferOf(line).subarray(CHECKSUM_DIGITS + 1);
@@ -104,8 +105,10 @@ export async function* entriesOf(chain: string, checksum32: Checksum32): AsyncGe
     const entry: PlacedEntry = JSON.parse(json.toString());
     entry.timelineEnd = timelineEnd += line.length + 1;
     entry.changesEnd = changesEnd += entry.bytes;
-    if (changesEnd > size) return;
-    yield entry;
+    if (changesEnd <= size) yield entry;
+    // The follower has appended it meanwhile.
+    else if (changesEnd <= (await sizeNow())) return;
+    else throw damagedBackup(changesOf(chain), `it ends at byte ${size}, before its timeline does`);
   }
 }
 

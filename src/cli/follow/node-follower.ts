@@ -29,7 +29,7 @@ export interface FollowerContext {
   readonly copying: Set<string>;
 }
 
-const POLL_MS = 500;
+const POLL_MS = 1000;
 /** A busy node is polled again at once, so that its backlog stays small. */
 const BUSY_BYTES = 4 << 20;
 /** A chain is renewed when its changes are larger than this and than its base, so that a replay is never much work. */

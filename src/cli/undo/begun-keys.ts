@@ -29,6 +29,10 @@ export class BegunKeys {
     return existsSync(join(this.folder, this.idOf(key)));
   }
 
+  async clear(key: string): Promise<void> {
+    if (this.has(key)) await rm(join(this.folder, this.idOf(key)));
+  }
+
   /** The mark stays if `write` fails. */
   async during<Result>(key: string, write: () => Promise<Result>): Promise<Result> {
     const mark = join(this.folder, this.idOf(key));

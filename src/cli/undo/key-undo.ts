@@ -51,9 +51,11 @@ export class KeyUndo {
     if (wanted?.pages === undefined && areEqual(valuesOf(wanted), valuesOf(bad))) return undefined;
     const live = await this.retries.run(key, () => readLive(this.client, this.bucket, key));
     const progress = await this.retries.run(key, () => this.progressOf(key, live, wanted));
-    if (progress === 'all') return { verdict: 'back' };
+    if (progress === 'all') return { verdict: 'back', write: () => this.begun.clear(key).then(() => true) };
     if (wanted === undefined && changed.before !== undefined) return { verdict: 'expired' };
-    const isBegun = progress === 'first' && this.begun.has(key);
+    // Otherwise it is a client that has deleted the key.
+    const mayBePartial = progress === 'first' && (live.values.length > 0 || changesType(wanted, changed.after));
+    const isBegun = mayBePartial && this.begun.has(key);
     const reason = isBegun ? undefined : this.reasonToLeave(changed, live, bad);
     if (reason !== undefined) return { verdict: reason };
     if (wanted === undefined) return { verdict: 'delete', write: () => this.remove(key, live) };
@@ -68,15 +70,19 @@ export class KeyUndo {
     return values.every((value) => all.includes(value)) ? 'first' : 'others';
   }
 
-  private reasonToLeave({ key }: ChangedKey, live: LiveKey, bad: BackedUpKey | undefined): Reason | undefined {
+  private reasonToLeave({ key, after }: ChangedKey, live: LiveKey, bad: BackedUpKey | undefined): Reason | undefined {
     const [first] = bad?.siblings ?? [];
+    const writtenMs = this.later.keys.get(key);
     if (first === undefined) {
-      if (live.values.length > 0 || this.later.keys.has(key)) return 'changed';
+      // In a linearizable bucket, an expiry is a delete.
+      const [expired] = after?.siblings.filter(({ fencingToken }) => fencingToken !== undefined) ?? [];
+      const isWritten = writtenMs !== undefined && writtenMs < (expired?.expiresMs ?? Infinity);
+      if (live.values.length > 0 || isWritten) return 'changed';
       return this.later.isComplete ? undefined : 'unknown';
     }
     const isUnchanged =
       first.fencingToken === undefined
-        ? areEqual(live.values, valuesOf(bad))
+        ? writtenMs === undefined && areEqual(live.values, valuesOf(bad))
         : live.etag?.endsWith(`-${formatDot(first.dot)}"`) === true && live.expiresMs === first.expiresMs;
     return isUnchanged ? undefined : 'changed';
   }
@@ -86,9 +92,8 @@ export class KeyUndo {
     if (wanted.pages !== undefined) return this.begun.during(key, () => this.putPieces(key, wanted, live));
     const line = { ...dumped(wanted), name: key };
     const write = (one = line) => this.creator.write(one, live.context, this.begun.idOf(key));
-    const types = present?.siblings.map(({ merged }) => merged?.type) ?? [];
     const { merged } = line;
-    if (types.some((type) => type !== merged?.type))
+    if (changesType(wanted, present))
       return this.begun.during(key, async () => (await this.remove(key, live)) && write());
     const current = present && merged && dumped(present).merged;
     if (merged && current) return write({ ...line, merged: differenceOf(merged, current) });
@@ -120,6 +125,10 @@ export class KeyUndo {
     }
   }
 }
+
+/** A plain value cannot replace a counter, set or map, nor vice versa. So the key is deleted first. */
+const changesType = (wanted: BackedUpKey | undefined, present: BackedUpKey | undefined): boolean =>
+  present?.siblings.some(({ merged }) => merged?.type !== wanted?.siblings[0]?.merged?.type) === true;
 
 function unexpired(found: BackedUpKey | undefined): BackedUpKey | undefined {
   const siblings = found?.siblings.filter(({ expiresMs = Infinity }) => expiresMs > Date.now()) ?? [];

@@ -1,5 +1,6 @@
 import type { ObjectKey } from '../../core/ids.ts';
 import { isInRange, type KeyRange } from '../../core/key-range.ts';
+import { isTombstoneRecord } from '../../core/versions/tombstone.ts';
 import type { BackedUpKeys } from '../../features/backups/backed-up-keys.ts';
 import type { Checksum32 } from '../../storage/devices.ts';
 import { blocksOf } from '../follow/chain-files.ts';
@@ -11,7 +12,8 @@ export const QUIET_MS = 10_000;
 export interface LaterWrites {
   /** False if the folder has a gap since the moment, so that `keys` may lack some. */
   readonly isComplete: boolean;
-  readonly keys: ReadonlySet<ObjectKey>;
+  /** With the time of the first write, if all have left tombstones; otherwise with 0. */
+  readonly keys: ReadonlyMap<ObjectKey, number>;
   /** The keys that were written within {@link QUIET_MS}, before the moment too. */
   readonly recent: ReadonlySet<ObjectKey>;
   readonly isRecentComplete: boolean;
@@ -27,16 +29,18 @@ export async function laterWrites(
   range: KeyRange,
   checksum32: Checksum32,
 ): Promise<LaterWrites> {
-  const [keys, recent] = [new Set<ObjectKey>(), new Set<ObjectKey>()];
+  const [keys, recent] = [new Map<ObjectKey, number>(), new Set<ObjectKey>()];
   const recentMs = moments.readMs - QUIET_MS;
   const fromMs = Math.min(atMs, recentMs);
   const stretches = moments.after(fromMs);
   for (const [chain, { bytes }] of new Map(stretches.map((stretch) => [stretch.chain, stretch]))) {
     for await (const { entry, changes } of blocksOf(chain, checksum32, ({ toMs }) => toMs >= fromMs)) {
-      for (const { change } of changes) {
+      for (const { ms, change } of changes) {
         if (!('key' in change) || change.dots.length === 0 || !isInRange(range, change.key)) continue;
         if (entry.toMs >= recentMs) recent.add(change.key);
-        if (!change.dots.every((dot) => moment.hasSeen(change.partition, dot))) keys.add(change.key);
+        if (change.dots.every((dot) => moment.hasSeen(change.partition, dot))) continue;
+        const isDelete = change.kind === 'object' && (change.object === undefined || isTombstoneRecord(change.object));
+        keys.set(change.key, Math.min(keys.get(change.key) ?? Infinity, isDelete ? entry.startMs + ms : 0));
       }
       if (entry.changesEnd >= bytes) break;
     }

@@ -65,6 +65,8 @@ export async function undo(bucket: string, options: UndoOptions): Promise<number
   const nowMs = Date.now();
   const moments = await Moments.read(from, checksum32, nowMs);
   const [sinceMs, untilMs] = [moments.require(since.ms).atMs, moments.require(until?.ms ?? nowMs).atMs];
+  if (!moments.isCurrentSince(moments.require().atMs))
+    throw new FatalError(`${from} does not show what has changed up to now: start its follower`, EXIT.incomplete);
   const replay = new Replay(moments, checksum32, range);
   try {
     const before = new BackedUpKeys(await replay.open(sinceMs));
@@ -85,6 +87,9 @@ export async function undo(bucket: string, options: UndoOptions): Promise<number
 }
 
 const LWW = 'the last write wins in this bucket, so an undo would overwrite a write that races with it';
+
+const NO_TRACE =
+  'a delete of a missing key leaves no trace in this bucket: name keys that were erased since in --except';
 
 class Undo {
   private readonly errors = new KeyErrors();
@@ -112,6 +117,7 @@ class Undo {
     if (hasProperties) await print(`${bucket} was deleted, and gets back ${JSON.stringify(properties)}\n`);
     await this.forEachKey('planning', async (changed) => (await this.plan(changed))?.verdict);
     if (changes.bucketPlan.isLww) say(`warning: ${LWW}. Stop the clients of these keys first`);
+    if (changes.bucketPlan.isLinearizable && report.hasWrites) say(`warning: ${NO_TRACE}`);
     const next = `Nothing was written. To undo, repeat the command with --since ${since} --until ${until} --yes\n`;
     return this.end(report.hasWrites || hasProperties ? next : '');
   }
@@ -125,7 +131,7 @@ class Undo {
       'undoing',
       async (changed) => {
         const plan = await this.plan(changed);
-        const isNews = plan?.verdict === 'changed' && !later.keys.has(changed.key);
+        const isNews = plan?.verdict === 'changed' && later.isComplete && !later.keys.has(changed.key);
         if (bucketPlan.isLww && isNews) raced = keyOf(changed.key);
         return plan?.write === undefined || (await plan.write()) ? plan?.verdict : 'changed';
       },
@@ -145,10 +151,7 @@ class Undo {
   private async requireQuiet(): Promise<void> {
     const { later, keys } = this.changes;
     if (!later.isRecentComplete)
-      throw new FatalError(
-        `${LWW}, and the backup does not show whether clients write now: start its follower`,
-        EXIT.incomplete,
-      );
+      throw new FatalError(`${LWW}, and the backup has just had a gap: repeat the command soon`, EXIT.incomplete);
     for (const { changed } of later.recent.size === 0 ? [] : keys()) {
       const recent = changed.filter(({ key }) => later.recent.has(key));
       const plans = await Promise.all(recent.map((one) => this.plan(one)));

@@ -190,6 +190,31 @@ describe('undo', () => {
     ]);
   });
 
+  it('keeps a later write of the same value, and subtracts from a counter only once', async () => {
+    const counter = client.counter('same', 'counter');
+    await counter.increment(10);
+    const since = await moment();
+    await counter.increment(90);
+    await client.put('same', 'k', 'x');
+    const until = await moment();
+    await client.put('same', 'k', 'x');
+    expect((await undo('same', since, until, '--yes')).stdout).toContain('1 key put back, 0 deleted, 1 left alone');
+    await counter.increment(90);
+    expect((await undo('same', since, until, '--yes')).stdout).toContain('0 keys put back, 0 deleted, 2 left alone');
+    expect([await textOf('same', 'counter'), await textOf('same', 'k')]).toEqual(['100', 'x']);
+  });
+
+  it.each(['plain', 'redis'])('brings back a key of %s that a bad expiry has ended after --until', async (bucket) => {
+    await client.put(bucket, 'ended', 'good');
+    const since = await moment();
+    await client.put(bucket, 'ended', 'good', { ttl: '2s' });
+    const until = await moment();
+    await eventually(async () => (await textOf(bucket, 'ended')) === undefined);
+    await moment();
+    expect((await undo(bucket, since, until, '--prefix', 'ended', '--yes')).stdout).toContain('1 key put back');
+    expect(await textOf(bucket, 'ended')).toBe('good');
+  });
+
   it('brings back a deleted bucket with its properties, but not one that was deleted after --until', async () => {
     const properties = { conflict: 'linearizable', ttl: '30d', quotaBytes: 1 << 20 } as const;
     await client.bucket('gone').configure(properties);
