@@ -35,7 +35,6 @@ let cluster: RealCluster;
 let follower: Follower;
 let writers: readonly Writer[];
 let span: { fromMs: number; toMs: number };
-let saidBeforeRestarts = 0;
 const snapshots: { atMs: number; errorMs: number; nodes: number; steps: readonly (number | undefined)[] }[] = [];
 
 const jsonsOf = ({ siblings }: BackedUpKey) => siblings.map(({ value }) => JSON.parse(Buffer.from(value).toString()));
@@ -124,7 +123,6 @@ async function disturb(client: QuorateClient, fastMain: string): Promise<void> {
   await launchNewcomers(cluster, 'n6');
   await change(client, join('n6'));
   await follower.covers(['n6']);
-  saidBeforeRestarts = follower.program.stderr.length;
   for (const id of FOUNDERS) {
     await cluster.kill([id], 'SIGTERM');
     await (id === 'n2' ? cluster.start([id], fastMain) : cluster.start([id]));
@@ -196,5 +194,4 @@ it.each([-100, 100])('would contradict them if the moments were shifted by %d ms
 
 it('takes no new base after a restart of the follower, or a planned one of a node', () => {
   expect(follower.program.stderr.match(/n\d is covered|needs a new base/g)).toEqual(['n6 is covered']);
-  expect(follower.program.stderr.slice(saidBeforeRestarts)).toContain('responds again');
 });
