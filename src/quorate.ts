@@ -21,6 +21,7 @@ export type { HealthView } from './admin/health/health.ts';
 export type { NodesView } from './admin/node-states.ts';
 export type { QuorumAim, QuorumRow, QuorumSetting, QuorumsView } from './admin/quorums-view.ts';
 export type { RequestsView } from './admin/request-history.ts';
+export type { LoadRates, TopView } from './admin/top/top-view.ts';
 export type { Bucket, ConfigureOptions } from './client/admin/bucket.ts';
 export type { AskedRights, BucketsOptions, ClusterChange } from './client/admin/cluster-admin.ts';
 export type { BucketChanges } from './client/admin/property-change.ts';

@@ -16,6 +16,8 @@ import type { QuorumAim, QuorumsView } from './quorums-view.ts';
 import type { RequestHistory } from './request-history.ts';
 import type { SeenAs } from './seen-members.ts';
 import type { SyncView } from './sync-view.ts';
+import type { LoadSummary } from './top/load-summary.ts';
+import type { TopQuery, TopView } from './top/top-view.ts';
 
 export interface NodeApi {
   readonly keys: KeyApi;
@@ -32,6 +34,9 @@ export interface NodeApi {
   health(): HealthView;
   nodes(): Promise<NodesView>;
   readonly requests: RequestHistory;
+  readonly load: Pick<LoadSummary, 'draw' | 'count'>;
+  /** Errors: not-ready. */
+  top(query: TopQuery): Promise<TopView>;
   /** The slowest requests for single keys in the last hour, at most 50. */
   slowest(): readonly SlowRequest[];
   readonly slowBulk: SlowBulkRequests;

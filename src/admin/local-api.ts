@@ -55,11 +55,14 @@ import type { QuorumAim, QuorumsView } from './quorums-view.ts';
 import { RequestHistory } from './request-history.ts';
 import { SeenMembers } from './seen-members.ts';
 import { type SyncView, syncView } from './sync-view.ts';
+import { LoadSummary } from './top/load-summary.ts';
+import { loadHandler, queryTop, REPORT_LOAD, type TopQuery, type TopView } from './top/top-view.ts';
 
 /** The API of this node. Queries about the cluster are served from the node's own view. */
 export class LocalApi implements NodeApi {
   readonly changes: LocalChanges;
   readonly requests: RequestHistory;
+  readonly load: LoadSummary;
   readonly slowBulk: SlowBulkRequests;
   private readonly sources: StateSources;
   private readonly predictions: QuorumPredictions;
@@ -80,6 +83,7 @@ export class LocalApi implements NodeApi {
     program?: ProcessPort,
   ) {
     this.requests = new RequestHistory(deps.clock);
+    this.load = new LoadSummary(deps.clock, deps.random);
     this.slowBulk = deps.slowLog.bulk;
     const requestsPerS = (): number => this.requests.perSecond();
     this.sources = { node: deps, membership, requestsPerS, startedMs: deps.clock.monotonicMs(), program };
@@ -95,6 +99,7 @@ export class LocalApi implements NodeApi {
     const { deps, incoming } = this;
     deps.calls.serve(REPORT_TRANSFERS, reportHandler({ store: deps.store, incoming }));
     deps.calls.serve(REPORT_STATE, stateHandler(this.sources));
+    deps.calls.serve(REPORT_LOAD, loadHandler(this.load));
     deps.calls.serve(REPORT_LATENCIES, latencyHandler(deps));
   }
 
@@ -181,6 +186,11 @@ export class LocalApi implements NodeApi {
 
   nodes(): Promise<NodesView> {
     return queryStates(this.sources, requireView(this.deps).state.members);
+  }
+
+  top(query: TopQuery): Promise<TopView> {
+    const members = requireView(this.deps).state.members.filter(({ state }) => state !== 'down');
+    return queryTop(this.deps, this.load, members, query);
   }
 
   slowest(): readonly SlowRequest[] {

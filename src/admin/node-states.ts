@@ -144,7 +144,7 @@ export async function queryStates(sources: StateSources, members: readonly Membe
   };
 }
 
-function describeFailure(failure: CallFailure): string {
+export function describeFailure(failure: CallFailure): string {
   if (failure.kind === 'unreadable') return 'its response cannot be read';
   if (failure.kind === 'refused') return failure.message;
   if (failure.reason === 'timeout') return 'no response within a second';

@@ -7,6 +7,7 @@ import { addMembershipCommands } from './admin/membership-commands.ts';
 import { addQuorums } from './admin/quorums-command.ts';
 import { addStatus } from './admin/status-command.ts';
 import { addClose, addToken } from './admin/token-command.ts';
+import { addTop } from './admin/top-command.ts';
 import type { BackupOptions } from './backup/backup-command.ts';
 import type { RecoverOptions } from './backup/recover-command.ts';
 import type { RestoreOptions } from './backup/restore-command.ts';
@@ -52,6 +53,7 @@ export function allCommands(deps: CliDeps, exitWith: ExitWith): Command {
   program.commandsGroup('Diagnostics:');
   addConfig(program, exitWith);
   addClusterCommands(program, exitWith);
+  addTop(program, exitWith);
   addQuorums(program, exitWith);
   addApi(program, exitWith);
   addBench(program, exitWith);

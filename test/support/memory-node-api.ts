@@ -4,6 +4,8 @@ import type { NodesView } from '../../src/admin/node-states.ts';
 import type { QuorumAim, QuorumsView } from '../../src/admin/quorums-view.ts';
 import { RequestHistory } from '../../src/admin/request-history.ts';
 import type { SyncView } from '../../src/admin/sync-view.ts';
+import { LoadSummary } from '../../src/admin/top/load-summary.ts';
+import { type TopQuery, type TopView, topOf } from '../../src/admin/top/top-view.ts';
 import { actorOf, sameDot } from '../../src/core/causality/dot.ts';
 import { expiryTimeMs, timestampAt } from '../../src/core/causality/timestamp.ts';
 import {
@@ -89,6 +91,7 @@ export class MemoryNodeApi implements admin.NodeApi, api.KeyApi {
     follow: (bucket, key, wake) => this.signal.follow(objectKey(bucket, key), wake),
   };
   readonly requests = new RequestHistory(systemClock);
+  readonly load = new LoadSummary(systemClock, { next: Math.random });
   readonly slowBulk = new SlowBulkRequests(systemClock);
   isDraining = false;
   access: ClusterAccess = UNSECURED;
@@ -244,6 +247,10 @@ export class MemoryNodeApi implements admin.NodeApi, api.KeyApi {
 
   async nodes(): Promise<NodesView> {
     return { nodes: [{ node: this.node, failed: 'this store is one node in memory' }] };
+  }
+
+  async top(query: TopQuery): Promise<TopView> {
+    return { ...topOf([this.load.lastMinute(query.bucket)], query), missing: [] };
   }
 
   slowest(): readonly SlowRequest[] {

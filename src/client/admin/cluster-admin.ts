@@ -15,6 +15,7 @@ import type { HealthView } from '../../admin/health/health.ts';
 import type { NodesView } from '../../admin/node-states.ts';
 import { AIM_FIELDS, type QuorumAim, type QuorumsView } from '../../admin/quorums-view.ts';
 import type { RequestsView } from '../../admin/request-history.ts';
+import type { TopView } from '../../admin/top/top-view.ts';
 import type { StagedChange } from '../../core/cluster/cluster-state.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { type ApplyOptions, rejectUnknown, type SignalOption } from '../calls/call-options.ts';
@@ -85,6 +86,11 @@ export abstract class ClusterAdmin {
    */
   async quorums(aim: QuorumAim = {}, options: SignalOption = {}): Promise<QuorumsView> {
     return this.calls.view<QuorumsView>('/v1/cluster/quorums', options, ['node', 'rows', 'waitsFor'], aimQuery(aim));
+  }
+
+  /** The buckets, keys and clients with the most requests in the last minute. With `bucket`, its keys and prefixes. */
+  async top({ bucket, ...options }: SignalOption & { readonly bucket?: string | undefined } = {}): Promise<TopView> {
+    return this.calls.view<TopView>('/v1/cluster/top', options, ['buckets', 'keys', 'clients'], { bucket });
   }
 
   /**

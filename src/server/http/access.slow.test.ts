@@ -30,6 +30,7 @@ const NEEDS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   '/v1/cluster/health': { GET: 'any' },
   '/v1/cluster/nodes': { GET: 'admin' },
   '/v1/cluster/requests': { GET: 'admin' },
+  '/v1/cluster/top': { GET: 'admin' },
   '/v1/cluster/quorums': { GET: 'admin' },
   '/v1/cluster/settings': { PUT: 'admin' },
   '/v1/cluster/ring': { GET: 'any' },

@@ -3,6 +3,7 @@ import type { RequestKind, RequestOutcome } from '../../admin/request-history.ts
 import type { Environment } from './environment.ts';
 import type { HttpContext } from './http-context.ts';
 import type { RequestContext } from './request/request-context.ts';
+import { countRequest } from './request-load.ts';
 import { onError } from './response/error-response.ts';
 import { METHODS } from './response/representations.ts';
 
@@ -35,6 +36,7 @@ function finish(http: HttpContext, ctx: RequestContext): void {
   const kind = kindOf(ctx, status);
   for (let left = ctx.standsFor?.count ?? 1; kind !== undefined && left > 0; left--)
     http.api.requests.count(kind, outcomeOf(status), tookMs, nowMs);
+  countRequest(http, ctx, status, nowMs);
   http.inFlight--;
   http.setAwaitsClient(ctx, false);
   // A quick failure says nothing about how long requests take.

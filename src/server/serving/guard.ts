@@ -95,6 +95,23 @@ export class Guard {
     }
   }
 
+  /** The name of a token that {@link check} has accepted. */
+  nameOf({ token, auth }: Bearer): string | undefined {
+    if (token === undefined || auth === undefined || auth.rules === 'anybody') return undefined;
+    return auth.rules === 'operator' ? 'operator' : this.byId.get(idOf(token))?.name;
+  }
+
+  /** Whether {@link check} would succeed. */
+  allows(bearer: Bearer, permission: Permission): boolean {
+    try {
+      this.check(bearer, () => permission);
+      return true;
+    } catch (error) {
+      if (error instanceof StoreError) return false;
+      throw error;
+    }
+  }
+
   private rulesFor(sent: string | undefined, state: ClusterAccess | undefined): AuthState['rules'] {
     const token = sent?.startsWith(TOKEN_PREFIX) ? sent : undefined;
     const digest = token === undefined ? NO_DIGEST : digestOf(token);
@@ -112,7 +129,9 @@ export class Guard {
 
   private indexTokens(tokens: readonly AccessToken[]): void {
     if (tokens === this.tokens) return;
-    this.byId = new Map(tokens.map(({ id, digest, rules }) => [id, { digest: Buffer.from(digest, 'hex'), rules }]));
+    this.byId = new Map(
+      tokens.map(({ id, name, digest, rules }) => [id, { name, digest: Buffer.from(digest, 'hex'), rules }]),
+    );
     this.tokens = tokens;
   }
 }
@@ -120,6 +139,7 @@ export class Guard {
 const NO_DIGEST = Buffer.alloc(32);
 
 interface KnownToken {
+  readonly name: string;
   readonly digest: Buffer;
   readonly rules: AccessRules;
 }

@@ -9,8 +9,10 @@ import type { PauseDetector } from '../../replication/membership/failure-detecti
 import { AdmissionControl } from './admission/admission-control.ts';
 import type { NodeWaits } from './admission/loop-monitor.ts';
 import { BodyBudget } from './body-budget.ts';
-import { type AccessOptions, Guard } from './guard.ts';
+import { type AccessOptions, type Bearer, Guard } from './guard.ts';
 import { SocketBacklog } from './socket-backlog.ts';
+
+const IPV4_IN_IPV6 = '::ffff:';
 
 export interface ServiceOptions {
   readonly api: NodeApi;
@@ -83,6 +85,13 @@ export class Service<Options extends ServiceOptions = ServiceOptions> {
     if (this.inFlight - this.awaitingClients.size <= this.options.limits.requests) return;
     this.rejectedRequests++;
     if (!this.admission.evict(this.tooManyRequests)) throw this.tooManyRequests;
+  }
+
+  /** What `quorate top` calls a client: the name of its token, or else its address. */
+  clientOf(bearer: Bearer, address = 'unknown'): string {
+    return (
+      this.guard?.nameOf(bearer) ?? (address.startsWith(IPV4_IN_IPV6) ? address.slice(IPV4_IN_IPV6.length) : address)
+    );
   }
 }
 

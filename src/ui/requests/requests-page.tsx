@@ -1,3 +1,4 @@
+import { TopTables } from './top-tables.tsx';
 import './requests.css';
 import uPlot from 'uplot';
 import 'uplot/dist/uPlot.min.css';
@@ -63,6 +64,7 @@ export function RequestsPage(): VNode {
           </Section>
         ))}
       </div>
+      <TopTables everyMs={EVERY_MS} />
       <ThrottledRequests flows={throttled} />
       <SlowRequests requests={[...slow, ...slowBulk].sort((a, b) => b.ms - a.ms)} />
     </>

@@ -159,6 +159,7 @@ async function callChanges(): Promise<void> {
   await call('deleteBucket', 204, { at: ['locks'] });
   await call('getRing', 200, { query: 'bucket=b&key=k' });
   await call('getQuorums', 200, { query: 'stale=0.01&after=1ms&reads=1s&writes=1s&survives=1' });
+  await call('getTop', 200, { query: 'bucket=b' });
   await call('putSettings', 204, { body: { r: 'quorum' } });
   const { token } = JSON.parse((await call('createToken', 201, { body: { name: 'web', read: ['b'] } })).text);
   await call('getCluster', 200, { headers: { Authorization: `Bearer ${token}` } });

@@ -1,6 +1,8 @@
 /** The page that nodes serve to people, in a real browser, with real nodes behind it. */
+
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { QuorateClient } from '../../../src/client/quorate-client.ts';
 import { hasBrowser, launchBrowser } from '../../support/browser.ts';
 import { eventually } from '../../support/eventually.ts';
 import { headerOf, jsonOf, send } from '../support/http-request.ts';
@@ -303,6 +305,20 @@ describe.skipIf(!hasBrowser)('the page', () => {
     await page.locator('details[open]').getByText('A page of 1 key.').waitFor();
     const link = page.getByRole('link', { name: 'Open the bucket' });
     expect(await link.getAttribute('href')).toBe('#/keys?bucket=exports&prefix=day');
+  });
+
+  it('names the key with the most requests to any node, and links to its editor', async () => {
+    const items = Array.from({ length: 1000 }, () => ({ op: 'get', key: 'room/<b>' }) as const);
+    await new QuorateClient([cluster.url('n1')]).batch('polled', items);
+    onTestFinished(async () => void (await open('cluster')));
+    await open('requests', 'n3');
+    const link = page.getByRole('table', { name: 'Top load by key' }).getByRole('link').first();
+    expect([await link.textContent(), await link.getAttribute('href')]).toEqual([
+      'polled/room/<b>',
+      '#/keys?bucket=polled&key=room%2F%3Cb%3E',
+    ]);
+    await page.getByLabel('Keys of').selectOption('polled');
+    await page.getByRole('table', { name: 'Top load by prefix' }).getByRole('link', { name: 'polled/room/' }).waitFor();
   });
 
   it('shows how clients were served, and whom a slow request has waited for', async () => {

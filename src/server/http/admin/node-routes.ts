@@ -4,6 +4,7 @@ import { Hono } from 'hono';
 import { createMiddleware } from 'hono/factory';
 import { z } from 'zod';
 import type { RequestsView } from '../../../admin/request-history.ts';
+import { BUCKET_NAME, isBucket } from '../../../core/bucket-name.ts';
 import { POLL_FIELDS } from '../../../features/backups/changes/poll.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import { pack } from '../../../platform/encoding/message-pack.ts';
@@ -19,6 +20,8 @@ const EXCEPTION = fieldsOnly({ except: z.string() });
 const READY_QUERY = z.object({
   quorum: parameter((text) => (text === 'true' || text === 'false' ? text === 'true' : undefined), 'true or false'),
 });
+
+const TOP_QUERY = z.object({ bucket: parameter((text) => (isBucket(text) ? text : undefined), BUCKET_NAME.expected) });
 
 /** Rejects a command whose client may have stopped waiting for it. Errors: `not-ready`. */
 const inTime = createMiddleware<Environment>((c, next) => {
@@ -54,6 +57,13 @@ export const nodeRoutes = new Hono<Environment>()
     c.json({ version: c.env.http.options.version }),
   )
   .get('/v1/cluster/requests', allow('admin'), accept(), (c) => c.json(requestsView(c.env.http)))
+  .get('/v1/cluster/top', allow('admin'), accept({ query: TOP_QUERY }), async (c) => {
+    const { http, ctx } = c.env;
+    // Keys can be secrets, such as the ids of sessions.
+    const mayRead = (bucket: string, prefix: string) =>
+      http.guard?.allows(ctx, { kind: 'read', bucket, prefix }) ?? true;
+    return c.json(await http.api.top({ bucket: c.req.valid('query').bucket, mayRead }));
+  })
   .get('/v1/cluster/sync', allow('admin'), accept(), (c) => c.json(c.env.http.api.sync()))
   .get('/v1/cluster/hints', allow('admin'), accept(), (c) => c.json(c.env.http.api.hints()))
   .get('/v1/cluster/catch-up', allow('admin'), accept(), (c) => c.json(c.env.http.api.catchUp()))

@@ -223,7 +223,18 @@ class RunningItem {
     const nowMs = options.clock.monotonicMs();
     const counted = outcome.kind === 'failed' ? outcomeOf(PROBLEMS[outcome.error.code].status) : 'served';
     api.requests.count(this.item.change === undefined ? 'reads' : 'writes', counted, nowMs - this.queuedMs, nowMs);
+    const weight = api.load.draw(nowMs);
+    if (weight > 0) this.countLoad(outcome, weight);
     this.leave(outcome);
+  }
+
+  private countLoad(outcome: ItemOutcome, weight: number): void {
+    const { http, ctx, bucket } = this.runner;
+    const { key, change } = this.item;
+    const bytes = valueBytesOf(outcome) + (change?.kind === 'put' ? change.value.length : 0);
+    const client = http.clientOf(ctx, ctx.socket.remoteAddress);
+    const [isWrite, isError] = [change !== undefined, outcome.kind === 'failed'];
+    http.api.load.count({ client, bucket, key, isWrite, bytes, isError }, weight);
   }
 
   private leave(outcome: ItemOutcome): void {

@@ -39,6 +39,7 @@ export async function serveShared(runner: BatchRunner, format: BatchFormat): Pro
   const kind = kindOf(sent);
   ctx.standsFor = { kind, count: sent.length };
   const items = await readItems(http, bucket, sent);
+  ctx.standsFor.keys = items.map(({ key }) => key);
   // Like single requests, forbidden items take no turn from those who may use the bucket.
   const allowed = items.filter((item) => isAllowed(runner, item)).length;
   if (allowed > 0) await takeTurn(http, ctx, sharedDemand(bucket, allowed, body.length), parameters.timeoutMs);

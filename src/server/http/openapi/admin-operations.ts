@@ -88,6 +88,7 @@ const SUMMARIES: Readonly<Record<string, Summary>> = {
   'GET /v1/cluster/ring': ['cluster', 'getRing', 'List the owners of all partitions, or of one key', RING],
   'GET /v1/cluster/health': ['cluster', 'getHealth', "Read the cluster's health", json(views.HEALTH)],
   'GET /v1/cluster/nodes': ['cluster', 'getNodes', 'Read the state of each member', json(views.NODES)],
+  'GET /v1/cluster/top': ['cluster', 'getTop', 'List who causes the load', json(views.TOP)],
   'GET /v1/cluster/quorums': ['cluster', 'getQuorums', 'Predict latency and staleness', json(views.QUORUMS)],
   'PUT /v1/cluster/settings': ['cluster', 'putSettings', 'Change settings, and keep the others', CONFIRMED],
   'GET /v1/cluster/plan': ['cluster', 'getPlan', 'Show the effect of the staged changes', json(views.PLAN)],

@@ -26,6 +26,7 @@ import type { Percentiles, QuorumRow, QuorumsView } from '../../../admin/quorums
 import type { RequestSteps, RequestsView } from '../../../admin/request-history.ts';
 import type { SyncView } from '../../../admin/sync-view.ts';
 import type { ThrottledFlow } from '../../../admin/throttled-flows.ts';
+import type { TopView } from '../../../admin/top/top-view.ts';
 import type { BucketProperties } from '../../../core/cluster/bucket-properties.ts';
 import type { StagedChange } from '../../../core/cluster/cluster-state.ts';
 import { LEVEL_WORDS, type QuorumLevel } from '../../../core/quorum/quorum-spec.ts';
@@ -263,6 +264,18 @@ const THROTTLED_FLOW = objectOf<ThrottledFlow>()('ThrottledFlow', {
   rejected: int,
   longestWaitMs: number,
   lastAt: time,
+});
+
+const RATES = { readsPerS: number, writesPerS: number, bytesPerS: number, errorsPerS: number, share: number };
+
+export const TOP = objectOf<TopView>()('TopView', {
+  seconds: number,
+  total: z.object(RATES),
+  buckets: z.array(z.object({ bucket: text, ...RATES })),
+  keys: z.array(z.object({ bucket: text, key: text, ...RATES })),
+  prefixes: z.array(z.object({ bucket: text, prefix: text, ...RATES })),
+  clients: z.array(z.object({ client: text, ...RATES })),
+  missing: z.array(z.object({ node: text, failed: text })),
 });
 
 export const REQUESTS = objectOf<RequestsView>()('RequestsView', {

@@ -45,7 +45,9 @@ export class RequestContext {
   /** Bytes of the bodies of request and response that count against the node's limit. */
   heldBytes = 0;
   /** The single requests that a shared one stands for. */
-  standsFor: { readonly kind: RequestKind; readonly count: number } | undefined;
+  standsFor: { readonly kind: RequestKind; readonly count: number; keys?: readonly string[] } | undefined;
+  /** Of the response's body, so far. */
+  sentBytes = 0;
   /** Its seats, once it has been admitted. */
   permit: Permit | undefined;
   /** Rejects the body that is being read; undefined if none is. */
@@ -113,6 +115,11 @@ export class RequestContext {
   /** Whether the socket is paused for pipelined requests. It then does not show that its client has closed it. */
   get hidesClose(): boolean {
     return this.socket.isPaused() && this.incoming.complete && this.incoming.readableLength === 0;
+  }
+
+  /** Of a body that was accepted: a client may announce any length. */
+  get receivedBytes(): number {
+    return this.incoming.complete ? Number(this.headers.contentLength ?? 0) : 0;
   }
 
   get hasBody(): boolean {

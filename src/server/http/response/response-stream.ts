@@ -107,6 +107,7 @@ class StreamSender {
     } finally {
       chunk.end(this.http, this.ctx);
     }
+    this.ctx.sentBytes += chunk.bytes.length;
     chunk.sent?.();
     // Yields to other requests. Otherwise a reader that never causes backpressure would occupy the event loop.
     await nextTick();

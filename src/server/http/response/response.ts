@@ -17,6 +17,7 @@ const ONE_WRITE_BYTES = 2048;
 /** Sends a whole response, or only its head for HEAD. Adds `Content-Length` to `headers`. */
 export function sendBytes(ctx: RequestContext, status: number, headers: FlatHeaders, body: Uint8Array): void {
   headers.push('Content-Length', String(body.length));
+  ctx.sentBytes = body.length;
   writeHead(ctx, status, headers);
   if (body.length <= ONE_WRITE_BYTES) ctx.outgoing.end(bufferOf(body).toString('latin1'), 'latin1');
   else ctx.outgoing.end(body);

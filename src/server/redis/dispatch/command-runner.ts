@@ -67,8 +67,9 @@ export interface DatabaseScope {
   readonly isForAll?: boolean;
 }
 
-/** Estimates the size of the reply to one of several steps, if it may be large. */
-function bytesIn(reply: Reply): number {
+/** Estimates the size of a reply, if it may be large. */
+export function bytesIn(reply: Reply): number {
+  if (Array.isArray(reply)) return reply.reduce((bytes: number, part) => bytes + bytesIn(part), 0);
   if (reply instanceof Members) return reply.all.reduce<number>((bytes, member) => bytes + 16 + bytesIn(member), 0);
   return typeof reply === 'string' ? reply.length : reply instanceof Encoded ? reply.text.length : 0;
 }

@@ -3,14 +3,16 @@ import { CommandError, notInMulti, unknownCommand } from '../commands/command-er
 import { isLoggedIn } from '../connection/session-commands.ts';
 import type { Done } from '../protocol/reply.ts';
 import { Encoded } from '../protocol/reply.ts';
+import { counted } from './command-load.ts';
 import type { CommandRunner } from './command-runner.ts';
 import { COMMANDS, type Command } from './command-table.ts';
 import { checkArity, keyCountOf } from './key-rows.ts';
 
-/** Looks a command up in the table, checks that the client may send it now, and runs it. Calls `done` exactly once. */
-export function interpret(runner: CommandRunner, [word = '', ...args]: readonly string[], done: Done): void {
+/** Looks a command up in the table, checks that the client may send it now, and runs it. Calls `reply` exactly once. */
+export function interpret(runner: CommandRunner, [word = '', ...args]: readonly string[], reply: Done): void {
   const name = word.toUpperCase();
   const command = COMMANDS.get(name);
+  const done = counted(runner, name, command, args, reply);
   const { service, scripts } = runner.deps;
   const hashes = command?.hashesIn?.(args);
   const missing =

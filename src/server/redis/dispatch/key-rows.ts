@@ -113,6 +113,14 @@ export function keyCountOf([first, last, step, countAt]: KeyPositions, args: rea
   return Math.min(args.length, placed + (countAt === undefined ? 0 : Number(args[countAt - 1]) || 0));
 }
 
+/** Undefined if the command has fewer keys. */
+export function keyAt(positions: KeyPositions, args: readonly string[], index: number): string | undefined {
+  if (index >= keyCountOf(positions, args)) return undefined;
+  const [first, last, step, countAt = 0] = positions;
+  const placed = keyCountOf([first, last, step], args);
+  return args[index < placed ? first - 1 + index * step : countAt + index - placed];
+}
+
 export function checkArity(name: string, arity: Arity, args: readonly string[]): void {
   if (args.length < arity[0] || args.length > arity[1]) throw new WrongArity(name);
 }
