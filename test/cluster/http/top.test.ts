@@ -52,13 +52,15 @@ describe('on five nodes', () => {
   ])('%s: a key with a fiftieth of the reads is first, and each read counts once', async (bucket, read) => {
     await Promise.all(cluster.ids.map((id, node) => read(id, keys(node))));
     const view = await top('--bucket', bucket);
+    // The test's Redis client ends with one.
+    const ownCommands = Number(bucket === 'redis');
     expect([view.keys[0]?.key, countsOf(view, view.keys[0])]).toEqual(['hot', [50, 0, 0]]);
     expect(
       countsOf(
         view,
         view.buckets.find((row) => row.bucket === bucket),
       ),
-    ).toEqual([5 * PER_NODE, 0, 0]);
+    ).toEqual([5 * (PER_NODE + ownCommands), 0, 0]);
   });
 
   it('counts listings and refused requests, and prints no control character', async () => {
