@@ -68,8 +68,17 @@ export async function getJson<T>(path: string, asked: RequestOptions = {}): Prom
   return (await response.json()) as T;
 }
 
-export async function sendJson(method: 'PUT' | 'POST' | 'PATCH', path: string, body: unknown): Promise<Response> {
-  return request(path, { method, headers: { 'Content-Type': 'application/json' }, body: stringifyExact(body) });
+export async function sendJson(
+  method: 'PUT' | 'POST' | 'PATCH',
+  path: string,
+  body: unknown,
+  headers: RequestOptions['headers'] = {},
+): Promise<Response> {
+  return request(path, {
+    method,
+    headers: { ...headers, 'Content-Type': 'application/json' },
+    body: stringifyExact(body),
+  });
 }
 
 async function problemOf(response: Response): Promise<Problem> {

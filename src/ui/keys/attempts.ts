@@ -29,7 +29,7 @@ export function isForgotten({ sentMs }: Attempt): boolean {
 
 export class Forgotten extends Error {
   constructor() {
-    super('The first attempt is too old to be recognised, so a second could count twice. Look at the value first.');
+    super('The first attempt can no longer be recognised, so a second could count twice. Look at the value first.');
   }
 }
 
@@ -44,8 +44,16 @@ export async function sendOnce({ bucket, key }: Address, item: object, record?: 
   record?.set(attempt);
   storeUnsaved();
   try {
-    await operate(bucket, { ...item, key, idempotencyKey: attempt.idempotencyKey }, []);
+    await operate(
+      bucket,
+      { ...item, key, idempotencyKey: attempt.idempotencyKey },
+      [],
+      '',
+      earlier && ageHeaderOf(item, earlier),
+    );
   } catch (error) {
+    if (error instanceof Problem && error.code === 'quorum-not-met' && error.document.retryable === false)
+      throw new Forgotten();
     if (!(error instanceof Problem) || mayBeApplied(error))
       throw new Error(`${wordsOf(error)} The change may have been applied. If you repeat it, it does not count twice.`);
     // A mismatch means that an earlier attempt was applied.
@@ -54,6 +62,15 @@ export async function sendOnce({ bucket, key }: Address, item: object, record?: 
     if (earlier === undefined || error.status === 412) record?.set(undefined);
     throw error;
   }
+}
+
+/**
+ * In an ordinary bucket, a busy key soon drops the receipt of a put or delete. Given the age, the owners recognise the
+ * retry anyway, or refuse it. Other writes keep their receipts, and an age could only get them refused after a restart.
+ */
+function ageHeaderOf(item: object, { sentMs }: Attempt): Readonly<Record<string, string>> {
+  if (['operation', 'ifMatch', 'ifNoneMatch'].some((field) => field in item)) return {};
+  return { 'Idempotency-Age': String(Math.max(1, Date.now() - sentMs)) };
 }
 
 /** The error of a proxy has no outcome. */

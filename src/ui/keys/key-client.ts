@@ -2,7 +2,7 @@
 
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
 import { parseExact } from '../../core/text/exact-json.ts';
-import { Problem, request, sendJson, Unreachable } from '../api.ts';
+import { Problem, type RequestOptions, request, sendJson, Unreachable } from '../api.ts';
 import { draftOf, EMPTY, fieldsOf, haveSameExpiries } from './draft.ts';
 import { withOwnExpiry } from './hash-expiry.ts';
 import type { Version } from './value-text.ts';
@@ -86,9 +86,15 @@ export function isSameValue(one: Seen, other: Seen): boolean {
 }
 
 /** Sends a batch of one item. Statuses in `expected` are not errors. */
-export async function operate(bucket: string, item: object, expected: readonly number[], query = ''): Promise<Result> {
+export async function operate(
+  bucket: string,
+  item: object,
+  expected: readonly number[],
+  query = '',
+  headers: RequestOptions['headers'] = {},
+): Promise<Result> {
   const path = `/v1/batch/${encodeURIComponent(bucket)}${query}`;
-  const response = await sendJson('POST', path, { items: [item] }).catch((error: unknown) => {
+  const response = await sendJson('POST', path, { items: [item] }, headers).catch((error: unknown) => {
     throw error instanceof Problem ? new Problem(error.status, error.code, labelled(error), error.document) : error;
   });
   const { items } = parseExact(await response.text()) as { readonly items: readonly [Result] };

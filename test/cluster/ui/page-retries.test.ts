@@ -175,6 +175,27 @@ describe.skipIf(!hasBrowser)('the Keys view', () => {
     expect((await get(`kv/${bucket}/consumed`)).status).toBe(404);
   });
 
+  it.each([
+    ['recognises the retry', false],
+    ['asks for a look if the node has restarted', true],
+  ])('does not create a consumed key again after many other writes, but %s', async (_, isRestarted) => {
+    const key = `busy-${isRestarted}`;
+    await visit(key);
+    await value().fill('job');
+    await loseResponseTo('Create it');
+    for (let i = 0; i < 9; i++) await store('PUT', `kv/b/${key}`, `${i}`, 'text/plain', { 'Idempotency-Key': `${i}` });
+    await store('DELETE', `kv/b/${key}`);
+    if (isRestarted) await cluster.kill().then(() => cluster.start());
+    await page.reload();
+    await button('Create it').click();
+    await network.idle();
+    expect((await get(`kv/b/${key}`)).status).toBe(404);
+    expect(await page.getByText('Look at the value first').count()).toBe(isRestarted ? 1 : 0);
+    if (!isRestarted) return;
+    await save('Create it');
+    expect(await stored(key)).toBe('job');
+  });
+
   it('says that the other value may contain an unconfirmed edit, and merges that edit once', async () => {
     await store('PUT', 'kv/b/built-on', '["a","b"]');
     await visit('built-on');
