@@ -51,7 +51,10 @@ export async function deleteKey(
   if (!exists(current)) return undefined;
   // Increments are no conflict: a counter that is in use never stays as the user saw it.
   if (isCounter(seen) && isCounter(current)) return deleteKey(address, undefined, record);
-  return isSameValue(current, seen) ? writeIf(address, { op: 'delete', ...conditionOf(current) }, record) : current;
+  if (!isSameValue(current, seen)) return current;
+  // No attempt has deleted this value. The receipt of one that has deleted its predecessor must not pass for that.
+  record.set(undefined);
+  return writeIf(address, { op: 'delete', ...conditionOf(current) }, record);
 }
 
 const isCounter = ({ versions }: Seen): boolean => versions.length === 1 && versions[0]?.type === 'counter';

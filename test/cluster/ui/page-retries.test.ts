@@ -125,6 +125,24 @@ describe.skipIf(!hasBrowser)('the Keys view', () => {
     expect(await stored('once')).toBe('3');
   });
 
+  it.each(['b', 'redis'])('deletes the value that has followed an unconfirmed delete, in %s', async (bucket) => {
+    await store('PUT', `kv/${bucket}/back`, 'earlier');
+    await visit('back', bucket);
+    await button('Delete').click();
+    await atNextWrite(async (route) => {
+      await route.fetch();
+      await store('PUT', `kv/${bucket}/back`, 'successor');
+      await route.abort();
+    });
+    await button('Delete what you see').click();
+    await page.getByText('may have been applied').waitFor();
+    await page.getByText('successor').waitFor();
+    await button('Delete').click();
+    await button('Delete what you see').click();
+    await network.idle();
+    expect((await get(`kv/${bucket}/back`)).status).toBe(404);
+  });
+
   it.each([
     ['RPUSH list a', '["a","b"]', 'RPOP list', 'LRANGE list 0 -1', 'a'],
     ['SADD set a', '["a","b"]', 'SREM set b', 'SMEMBERS set', 'a'],
