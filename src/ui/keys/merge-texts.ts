@@ -1,6 +1,7 @@
 /**
  * Three-way merge of JSON and of lists in plain text. What only one side has changed since the base is taken from that
- * side, including removals. Without a base, nothing counts as removed.
+ * side, including removals. Without a base, nothing counts as removed. Nor does it if a side may not descend from
+ * the base: what looks like its change may be an older state, so each such place is a clash.
  */
 
 import { positionsIn } from '../text-diff.ts';
@@ -12,28 +13,34 @@ export interface MergedText {
   readonly clashes: readonly string[];
 }
 
+interface Merging {
+  /** Whether all sides are known to descend from the base. */
+  readonly isAncestor: boolean;
+  readonly clashes: Set<string>;
+}
+
 /** `texts`: the oldest first. Undefined if they are neither lists nor objects. */
-export function mergeTexts(texts: readonly string[], base?: string): MergedText | undefined {
-  const clashes = new Set<string>();
-  const text = texts.every(isDocument) ? mergeDocuments(texts, base, clashes) : mergePlain(texts, base, clashes);
-  return text === undefined ? undefined : { text, clashes: [...clashes] };
+export function mergeTexts(texts: readonly string[], base?: string, isAncestor = true): MergedText | undefined {
+  const merging = { isAncestor, clashes: new Set<string>() };
+  const text = texts.every(isDocument) ? mergeDocuments(texts, base, merging) : mergePlain(texts, base, merging);
+  return text === undefined ? undefined : { text, clashes: [...merging.clashes] };
 }
 
 const kindOf = (json: string): string => json.trim().charAt(0);
 
-function mergeDocuments(texts: readonly string[], base: string | undefined, clashes: Set<string>): string | undefined {
+function mergeDocuments(texts: readonly string[], base: string | undefined, merging: Merging): string | undefined {
   if (new Set(texts.map(kindOf)).size > 1) return undefined;
-  return texts.reduce((older, newer) => mergeJson({ base, older, newer }, [], clashes) ?? newer);
+  return texts.reduce((older, newer) => mergeJson({ base, older, newer }, [], merging) ?? newer);
 }
 
-function mergePlain(texts: readonly string[], base: string | undefined, clashes: Set<string>): string | undefined {
+function mergePlain(texts: readonly string[], base: string | undefined, merging: Merging): string | undefined {
   const separator = separatorOf(base === undefined ? texts : [base, ...texts]);
   if (separator === undefined) return undefined;
   const end = separator === '\n' && texts.every((text) => text.endsWith('\n')) ? '\n' : '';
   const itemsOf = (text = ''): readonly string[] =>
     text === '' ? [] : (end === '' ? text : text.replace(/\n$/, '')).split(separator);
   const merge = (older: readonly string[], newer: readonly string[]): readonly string[] =>
-    mergeLists({ base: itemsOf(base), older, newer }, () => clashes.add(''));
+    mergeItems({ base: itemsOf(base), older, newer }, '', merging);
   return texts.map(itemsOf).reduce(merge).join(separator) + end;
 }
 
@@ -51,18 +58,14 @@ interface Sides<T> {
 }
 
 /** Undefined stands for a missing field. At a clash the newer side wins, but a change wins over a removal. */
-function mergeJson(
-  sides: Sides<string | undefined>,
-  path: readonly string[],
-  clashes: Set<string>,
-): string | undefined {
+function mergeJson(sides: Sides<string | undefined>, path: readonly string[], merging: Merging): string | undefined {
   const { base, older, newer } = sides;
-  if (older === newer || older === base) return newer;
-  if (newer === base) return older;
-  const clash = (): unknown => clashes.add(path.join('.'));
+  if (older === newer) return newer;
+  const changed = newer === base ? older : newer;
+  if ((older === base || newer === base) && (merging.isAncestor || base === undefined)) return changed;
   if (older === undefined || newer === undefined || kindOf(older) !== kindOf(newer) || !isDocument(newer)) {
-    clash();
-    return newer ?? older;
+    merging.clashes.add(path.join('.'));
+    return changed ?? newer ?? older;
   }
   const kind = kindOf(newer);
   const parts = <T>(read: (found: NonNullable<ReturnType<typeof partsOf>>) => T): Sides<T> => {
@@ -71,16 +74,29 @@ function mergeJson(
   };
   if (kind === '[') {
     const items = parts((found) => found.map(({ text }) => text));
-    return `[${mergeLists(items, clash).join()}]`;
+    return `[${mergeItems(items, path.join('.'), merging).join()}]`;
   }
   // Writers differ in the characters that they escape.
   const fields = parts((found) => new Map(found.map((part) => [String(JSON.parse(part.name)), part])));
   const merged = Array.from(new Map([...fields.older, ...fields.newer]), ([key, { name }]) => {
     const [base, older, newer] = [fields.base, fields.older, fields.newer].map((side) => side.get(key)?.text);
-    const text = mergeJson({ base, older, newer }, [...path, key], clashes);
+    const text = mergeJson({ base, older, newer }, [...path, key], merging);
     return text === undefined ? [] : `${name}:${text}`;
   });
   return `{${merged.flat().join()}}`;
+}
+
+function mergeItems(
+  sides: Sides<readonly string[]>,
+  path: string,
+  { isAncestor, clashes }: Merging,
+): readonly string[] {
+  const clash = (): unknown => clashes.add(path);
+  const merged = mergeLists(sides, clash);
+  if (isAncestor) return merged;
+  const all = union(sides.older, sides.newer);
+  if (all.length !== merged.length) clash();
+  return all;
 }
 
 /**

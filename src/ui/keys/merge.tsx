@@ -34,7 +34,8 @@ export function Merge({ name, versions, work, base, isWritable, edit, write, can
   const own = conflict === undefined ? [] : [conflict.mine];
   const sides = [...byAge.map(draftOf), ...own];
   const shown = [...versions.map(draftOf), ...own];
-  const offer = mergeOffer(sides, base);
+  // The writer of a sibling may have read the key long before the user did, or never.
+  const offer = mergeOffer(sides, base, versions.length <= 1);
   /** An expiry that the user has typed applies to whichever value is taken. */
   const take = (next: Edited): void => {
     const offered = [...sides, offer?.draft, blankFor(sides, base)];

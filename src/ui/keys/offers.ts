@@ -11,12 +11,15 @@ export interface Offer {
   readonly clashes: readonly string[];
 }
 
-/** `sides`: the oldest first. `base`: their common ancestor. Undefined unless all are objects, or all are lists. */
-export function mergeOffer(sides: readonly Draft[], base: Draft | undefined): Offer | undefined {
+/**
+ * `sides`: the oldest first. `base`: the value that the user began with. `isAncestor`: whether all sides are known to
+ * descend from it. Undefined unless all are objects, or all are lists.
+ */
+export function mergeOffer(sides: readonly Draft[], base: Draft | undefined, isAncestor = true): Offer | undefined {
   const texts = sides.flatMap(({ value }) => value ?? []);
   const newest = texts.at(-1);
   if (newest === undefined || texts.length < 2 || texts.length < sides.length) return undefined;
-  const merged = mergeTexts(texts, base?.value);
+  const merged = mergeTexts(texts, base?.value, isAncestor);
   if (merged === undefined) return undefined;
   const { text, clashes } = merged;
   const value = newest.trim().includes('\n') ? (indented(text) ?? text) : inOneLine(text, newest);

@@ -30,7 +30,7 @@ export interface Work {
 
 /** The user's change of a value. */
 interface Change {
-  /** The value that it began with, if the other values descend from it too. */
+  /** The value that it began with, unless it is known to be no ancestor of the other values. */
   readonly base: Draft | undefined;
   readonly mine: Draft;
 }
@@ -43,7 +43,7 @@ export interface Conflict extends Change {
 
 export interface Edit {
   readonly work: Work | undefined;
-  /** The common ancestor of the values that are to be merged, if it is known. */
+  /** The value that the user's change began with. Siblings need not descend from it. */
   readonly base: Draft | undefined;
   readonly keep: (work: Work | undefined) => void;
   /** Returns whether the draft was stored. If not, the work has a conflict. */

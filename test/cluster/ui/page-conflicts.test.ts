@@ -102,6 +102,32 @@ describe.skipIf(!hasBrowser)('the Keys view beside another client', () => {
     expect(JSON.parse(await stored('unseen'))).toEqual({ a: 1, b: 1, c: 1 });
   });
 
+  it.each([
+    [
+      'fields',
+      '{"a":1}',
+      '{"a":1,"x":1}',
+      '{"a":1,"x":1,"y":1}',
+      '{"a":1,"z":1}',
+      ALL_FIELDS,
+      '{"a":1,"x":1,"y":1,"z":1}',
+    ],
+    ['items', 'a,b', 'a,b,x', 'a,b,x,y', 'a,b,z', LISTS, 'a,b,x,y,z'],
+  ])(
+    'keeps saved %s that the writer of a sibling has not seen',
+    async (name, first, second, third, theirs, offer, merged) => {
+      const key = `slow-${name}`;
+      await store('PUT', `kv/b/${key}`, first, 'text/plain');
+      const context = { 'Causal-Context': headerOf(await get(`kv/b/${key}`), 'causal-context') };
+      for (const text of [second, third]) await edit(key, text).then(() => save());
+      await store('PUT', `kv/b/${key}`, theirs, 'text/plain', context);
+      await button(offer).click();
+      await page.getByText('Check these in the result').waitFor();
+      await save('Replace them');
+      expect(await stored(key)).toBe(merged);
+    },
+  );
+
   it.each(['There now', 'Yours'])('keeps a typed expiry when “%s” is taken', async (title) => {
     const key = `ttl-${title.length}`;
     await store('PUT', `kv/b/${key}`, '1');
