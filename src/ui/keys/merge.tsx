@@ -35,7 +35,7 @@ export function Merge({ name, versions, work, base, isWritable, edit, write, can
   const sides = [...byAge.map(draftOf), ...own];
   const shown = [...versions.map(draftOf), ...own];
   // The writer of a sibling may have read the key long before the user did, or never.
-  const offer = mergeOffer(sides, base, versions.length <= 1);
+  const offer = mergeOffer(sides, base, versions.length <= 1 && !conflict?.isRevised);
   /** An expiry that the user has typed applies to whichever value is taken. */
   const take = (next: Edited): void => {
     const offered = [...sides, offer?.draft, blankFor(sides, base)];

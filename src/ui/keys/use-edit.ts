@@ -39,6 +39,8 @@ interface Change {
 export interface Conflict extends Change {
   /** Whether an earlier attempt may have been applied before theirs. */
   readonly isUnsure: boolean;
+  /** Whether that attempt had other content, so that theirs may descend from it and not from the base. */
+  readonly isRevised: boolean;
 }
 
 export interface Edit {
@@ -80,7 +82,8 @@ export function useEdit(address: Address, latest: Seen | undefined): Edit {
     if (present?.draft !== work.draft) return false;
     const mine = withPresentExpiry(draft, seen.versions, found.versions);
     const meta = mergedMeta([...found.versions, mine], base);
-    const conflict = { base, mine, isUnsure: present.unconfirmed !== undefined };
+    const isRevised = unconfirmed !== undefined && !haveSameContent(unconfirmed.draft, draft);
+    const conflict = { base, mine, isUnsure: present.unconfirmed !== undefined, isRevised };
     unsaved.set({ seen: found, draft: editedFrom({ ...mine, meta }), conflict });
     return false;
   };
