@@ -40,15 +40,14 @@ it('shows for each store and role which share of the writes fails in a freeze, a
     ...[round('etcdLeader', 180, 900), round('etcdLeader', 220, 1100), round('etcdFollower')],
   ];
   const [headline, section] = [etcdHeadline({ ...PUBLISHED, freezes }), etcdSection({ ...PUBLISHED, freezes }, '')];
-  const ofEtcd = 'leader: 25 %, for 1,000 (900–1,100) ms; follower: none';
-  expect(headline).toContain(`with a frozen node | none | ${ofEtcd} |`);
-  expect(headline).toContain(`for their key | leader: 1 %, for 40 (40–40) ms; follower: none | ${ofEtcd} |`);
+  expect(headline).toContain('while a node hangs | none | if it is the leader: 25 %, for 1,000 (900–1,100) ms |');
+  expect(section).toContain("| Quorate, linearizable bucket: the key's leader | 1 %, for 40 (40–40) ms |");
   expect(section).toContain('| etcd: the leader | 25 %, for 1,000 (900–1,100) ms | 2.00 (2.00–2.00) |');
 });
 
 it('gives a latency with its range, and no ratio', () => {
   const row = '\n| p99 in ms beside a greedy client | 200 (200–200) | 100 (100–100) |\n';
-  expect(etcdHeadline(reportWith(700, 200))).toContain(row);
+  expect(etcdSection(reportWith(700, 200), '')).toContain(row);
 });
 
 it("shows the generator's processor time for both stores", () => {

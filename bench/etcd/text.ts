@@ -69,8 +69,7 @@ const p99sOf = (rounds: readonly Freeze[]): readonly number[] => rounds.flatMap(
 
 const withRange = (rounds: readonly number[]): string => `${supported(median(rounds), rounds)} (${rangeText(rounds)})`;
 
-/** `freezeRows` stand among the latencies. */
-function mainTable(report: EtcdReport, freezeRows: Table['rows'] = []): Table {
+function mainTable(report: EtcdReport): Table {
   const text = ({ rounds, failedShare }: Cell): string =>
     `${withRange(rounds)}${failedShare > 0 ? `; ${smallPercent(failedShare)} fail` : ''}`;
   const rate = ({ subject, own, etcd }: Row) => [`${subject} per second`, text(own), text(etcd)];
@@ -79,7 +78,6 @@ function mainTable(report: EtcdReport, freezeRows: Table['rows'] = []): Table {
     ['', 'Quorate', 'etcd'],
     ...rateRows(allRates(report)).map(rate),
     latency(calmRow(report)),
-    ...freezeRows,
     latency(modestRow(report)),
     rate(greedyRow(report, 'greedy', 'its batches')),
   ];
@@ -93,13 +91,19 @@ function failuresText(report: EtcdReport, name: FreezeName): string {
   return share === 0 ? 'none' : `${smallPercent(share)}, for ${withRange(spans)} ms`;
 }
 
-function shortFreezeRows(report: EtcdReport): Table['rows'] {
-  const byRole = (store: 'linearizable' | 'etcd'): string =>
-    `leader: ${failuresText(report, `${store}Leader`)}; follower: ${failuresText(report, `${store}Follower`)}`;
-  return [
-    ['writes that fail with a frozen node', failuresText(report, 'default'), byRole('etcd')],
-    ['linearizable ones, by its role for their key', byRole('linearizable'), byRole('etcd')],
-  ];
+const HEADLINE_ROWS = /^(?:writes|linearizable writes|reads|writes through Node clients) per second$/;
+
+function headlineTable(report: EtcdReport): Table {
+  const [head = [], ...rows] = mainTable(report).rows;
+  const frozen = [failuresText(report, 'default'), `if it is the leader: ${failuresText(report, 'etcdLeader')}`];
+  const rates = rows.filter(([name]) => HEADLINE_ROWS.test(String(name)));
+  return {
+    rows: [
+      head,
+      ...rates,
+      [`writes that fail or take over ${count(report.deadlineMs)} ms while a node hangs`, ...frozen],
+    ],
+  };
 }
 
 const FROZEN_NODES: readonly (readonly [FreezeName, string])[] = [
@@ -141,8 +145,8 @@ function verdictText(report: EtcdReport): string {
     .filter(({ own, etcd }) => Math.min(...own.rounds) > Math.max(...etcd.rounds))
     .map(({ subject }) => subject);
   const range = `${supported(Math.min(...shares))} % to ${supported(Math.max(...shares))} %`;
-  const rates = `**With one kind of request at a time, Quorate reaches ${range} of etcd's rates.**`;
-  return worse.length === 0 ? rates : `${rates} Its p99 is worse ${worse.join(', and ')}.`;
+  const rates = `**Over plain HTTP, Quorate reaches ${range} of etcd's rates**, depending on the kind of request.`;
+  return worse.length === 0 ? rates : `${rates} Its p99 latency is worse ${worse.join(', and ')}.`;
 }
 
 /** The rows of the Node clients flatter Quorate, unless the reader knows what etcd's client costs. */
@@ -183,9 +187,9 @@ export function etcdHeadline(report: EtcdReport): string {
   const cores = plural(report.machine.cores, 'core');
   return [
     `${stores} share ${cores} with their clients, and use majorities. ${PROMISES} ${roundsText(report)}`,
-    markdownTable(mainTable(report, shortFreezeRows(report))),
+    markdownTable(headlineTable(report)),
     ...warningsOf(report),
-    [verdictText(report), ...clientsText(report), freezeText(report)].join(' '),
+    [verdictText(report), ...clientsText(report)].join(' '),
   ].join('\n\n');
 }
 
