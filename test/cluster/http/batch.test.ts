@@ -72,6 +72,19 @@ describe.each(['application/json', 'application/msgpack'] as const)('in %s', (ty
   });
 });
 
+it('a field of a map may be named __proto__', async () => {
+  const client = new QuorateClient([cluster.url('n1')]);
+  const update = JSON.parse('{"__proto__":{"assign":{"__proto__":1}}}');
+  await client.batch('b', [{ op: 'update', key: 'odd-names', type: 'map', operation: { update } }], { w: 'all' });
+  const [read] = await client.batch('b', [{ op: 'get', key: 'odd-names' }]);
+  expect(read?.kind === 'value' && read.text()).toBe('{"__proto__":{"__proto__":1}}');
+  const sent = { method: 'POST', headers: { 'Content-Type': 'application/msgpack' } };
+  const body = pack({ items: [{ op: 'get', key: 'odd-names' }] });
+  const packed = (await send(cluster.httpPort('n1'), '/v1/batch/b', { ...sent, body })).body;
+  // The value has the name twice, and so has its operation.
+  expect(packed.toString('latin1').match(/__proto_+/g)).toEqual(Array(4).fill('__proto__'));
+});
+
 it('a bad item is named, and nothing is done', async () => {
   const items = [
     { op: 'put', key: 'untouched', value: 'v' },
@@ -162,17 +175,4 @@ it('while a node dies every item is answered, and what was acknowledged is there
   const read = await Promise.all(acknowledged.map((key) => client.get('b', key, { r: 1 })));
   const missing = acknowledged.filter((_, i) => read[i]?.kind !== 'value');
   expect(missing).toEqual([]);
-});
-
-it('a field of a map may be named __proto__', async () => {
-  const client = new QuorateClient([cluster.url('n1')]);
-  const update = JSON.parse('{"__proto__":{"assign":{"__proto__":1}}}');
-  await client.batch('b', [{ op: 'update', key: 'odd-names', type: 'map', operation: { update } }], { w: 'all' });
-  const [read] = await client.batch('b', [{ op: 'get', key: 'odd-names' }]);
-  expect(read?.kind === 'value' && read.text()).toBe('{"__proto__":{"__proto__":1}}');
-  const sent = { method: 'POST', headers: { 'Content-Type': 'application/msgpack' } };
-  const body = pack({ items: [{ op: 'get', key: 'odd-names' }] });
-  const packed = (await send(cluster.httpPort('n1'), '/v1/batch/b', { ...sent, body })).body;
-  // The value has the name twice, and so has its operation.
-  expect(packed.toString('latin1').match(/__proto_+/g)).toEqual(Array(4).fill('__proto__'));
 });

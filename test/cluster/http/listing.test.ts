@@ -106,7 +106,7 @@ it('a batch is as exact as a listing, but comes as JSON only for a client that a
   for (const accept of ['*/*', 'application/json, */*', 'application/msgpack'])
     expect((await getMap(accept)).headers.get('content-type')).toBe('application/msgpack');
 
-  const [value, meta] = [Buffer.from([0, 255]), JSON.parse('{"__proto__":"kept"}')];
+  const [value, meta] = [Uint8Array.of(0, 255), JSON.parse('{"__proto__":"kept"}')];
   await client.put('batched', 'bytes', value, { meta });
   const [read] = await client.batch('batched', [{ op: 'get', key: 'bytes' }]);
   expect(read?.kind === 'value' && [read.value, Object.entries(read.meta)]).toEqual([value, [['__proto__', 'kept']]]);
