@@ -26,6 +26,8 @@ export function totalsOf(rows: Iterable<readonly [string, Counts]>): (readonly [
   return [...totals].sort(([, a], [, b]) => requestsIn(b) - requestsIn(a));
 }
 
+type Item = Counts & { weight: number };
+
 export const ITEMS_MAX = 2048;
 
 /**
@@ -34,7 +36,7 @@ export const ITEMS_MAX = 2048;
  * all requests.
  */
 export class FrequentItems {
-  readonly items = new Map<string, Counts & { weight: number }>();
+  items = new Map<string, Item>();
 
   add(name: string, counts: Counts): void {
     let item = this.items.get(name);
@@ -48,10 +50,16 @@ export class FrequentItems {
   }
 
   private purge(): void {
-    const median = Float64Array.from(this.items.values(), ({ weight }) => weight).sort()[ITEMS_MAX / 2] ?? 0;
-    for (const [name, item] of this.items) {
+    const weights = new Float64Array(ITEMS_MAX);
+    let index = 0;
+    for (const { weight } of this.items.values()) weights[index++] = weight;
+    const median = weights.sort()[ITEMS_MAX / 2] ?? 0;
+    // Under uniform load nearly all go, so a new map is cheaper than deletes.
+    const kept = new Map<string, Item>();
+    this.items.forEach((item, name) => {
       item.weight -= median;
-      if (item.weight <= 0) this.items.delete(name);
-    }
+      if (item.weight > 0) kept.set(name, item);
+    });
+    this.items = kept;
   }
 }

@@ -30,9 +30,9 @@ const PERIOD_MS = 10_000;
 const PERIODS = 6;
 /**
  * After `n` requests of a period, one in `n / SAMPLE_SIZE` is counted. For 2 % of them, that gives a standard deviation
- * of 5 %, whatever `n` is.
+ * of at most 7 % in one period of one node, and less in a sum of several.
  */
-const SAMPLE_SIZE = 10_000;
+const SAMPLE_SIZE = 6000;
 /** A node reports this many rows, and all others with this share: those may add up to much in the cluster. */
 const REPORTED = { rows: 50, share: 0.001 };
 
@@ -61,8 +61,8 @@ export class LoadSummary {
     const { weight } = this;
     this.requests += weight;
     // A fixed stride would miss, or favour, a key that recurs with that stride.
-    const mean = Math.floor(this.requests / SAMPLE_SIZE);
-    this.weight = mean <= 1 ? 1 : 1 + Math.floor(this.random.next() * (2 * mean - 1));
+    const mean = Math.ceil(this.requests / SAMPLE_SIZE);
+    this.weight = mean <= 1 ? 1 : Math.round(mean * (0.5 + this.random.next()));
     this.left = this.weight;
     return weight;
   }
