@@ -9,7 +9,7 @@ import type { GivenTime } from '../follow/time-option.ts';
 import { type OpenBackup, openBackups, type ReadableBackup } from './open-backups.ts';
 
 interface Selection {
-  /** The moment of a continuous backup. Default: its latest. */
+  /** The moment of a continuous backup. Default: the present, or else its latest. */
   readonly at: GivenTime | undefined;
   /** The keys that will be read. Default: all. */
   readonly range?: KeyRange;
@@ -25,9 +25,12 @@ export async function withBackups<T>(
   const [followed] = at === undefined ? folders.filter(isFollowerFolder) : folders;
   if (followed === undefined) return withOrdinary(folders, checksum32, work);
   if (folders.length > 1) throw new FatalError('expected only one folder, that of a continuous backup', EXIT.usage);
-  const replay = new Replay(await Moments.read(followed, checksum32, at?.ms), checksum32, range);
+  const wantedMs = at?.ms ?? Date.now();
+  const moments = await Moments.read(followed, checksum32, wantedMs);
+  const isLatest = at === undefined && (moments.latestMs ?? 0) < wantedMs;
+  const replay = new Replay(moments, checksum32, range);
   try {
-    return await work(await replay.open(at?.ms));
+    return await work(await replay.open(isLatest ? undefined : wantedMs));
   } finally {
     await replay.close();
   }

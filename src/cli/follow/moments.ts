@@ -17,6 +17,8 @@ export type NodeStretch = Stretch & DescribedCopy;
 
 /** A follower that runs is behind by less than this. */
 const FRESH_MS = 10_000;
+/** Once a majority is there, the other nodes get this long to arrive. */
+const NEXT_POLL_MS = 2500;
 const REREAD_MS = 250;
 
 /** The moments that a follower's folder covers: those for which it has every write that a majority had acknowledged. */
@@ -48,7 +50,11 @@ export class Moments {
       });
       const moments = new Moments(folder, startMs, stretches);
       const { latestMs = 0 } = moments;
-      if (latestMs < wantedMs && wantedMs <= startMs && startMs < Math.min(endMs, latestMs + FRESH_MS)) continue;
+      const nodeEnds = new Map(stretches.map(({ identity, toMs }) => [identity.node, toMs])).values();
+      const isComing =
+        (latestMs < wantedMs && startMs < latestMs + FRESH_MS) ||
+        [...nodeEnds].some((toMs) => toMs < wantedMs && startMs < toMs + NEXT_POLL_MS);
+      if (isComing && wantedMs <= startMs && startMs < endMs) continue;
       for (const text of damage) say(`${text}. The moments after that place are lost for its node`);
       return moments;
     }

@@ -31,13 +31,13 @@ function deletionsBetween(earlier: ClusterState, later: ClusterState, bucket: st
 /** Errors: ClientError; FatalError (6), if the bucket is not fit for its old keys any more. */
 export async function planBucket(
   client: QuorateClient,
-  bucket: string,
+  { bucket, prefix }: { readonly bucket: string; readonly prefix: string | undefined },
   { since, until, latest }: Readonly<Record<'since' | 'until' | 'latest', ClusterState>>,
 ): Promise<BucketPlan> {
   if (deletionsBetween(until, latest, bucket) > 0)
     throw new FatalError(`${bucket} was deleted after --until: expected a time after that`, EXIT.unmet);
   const old = dumpedProperties(since.buckets.get(bucket) ?? {});
-  const own = dumpedProperties((await client.bucket(bucket).ownProperties()) ?? {});
+  const own = dumpedProperties((await client.bucket(bucket).ownProperties({ prefix })) ?? {});
   if (deletionsBetween(since, until, bucket) === 0) {
     if ((own.conflict === 'linearizable') === (old.conflict === 'linearizable') || !since.buckets.has(bucket))
       return { ...kindOf(own.conflict), properties: {}, limits: {} };

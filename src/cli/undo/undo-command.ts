@@ -75,7 +75,7 @@ export async function undo(bucket: string, options: UndoOptions): Promise<number
     const changes: Changes = {
       sinceMs,
       untilMs,
-      bucketPlan: await planBucket(client, bucket, states),
+      bucketPlan: await planBucket(client, { bucket, prefix: options.prefix }, states),
       later: await laterWrites(moments, { atMs: untilMs, keys: after }, range, checksum32),
       keys: () => changedKeys(before, after, range),
     };

@@ -190,6 +190,14 @@ describe('undo', () => {
     ]);
   });
 
+  it('plans up to the present without --until, with all nodes', async () => {
+    const since = await moment();
+    await client.put('present', 'k', 'bad');
+    const { stdout, stderr } = await live('undo', 'present', '--from', follower.folder, '--since', since);
+    expect(stdout).toContain('present: 0 keys to put back, 1 to delete, 0 to leave');
+    expect(stderr).not.toContain('warning');
+  });
+
   it('keeps a later write of the same value, and subtracts from a counter only once', async () => {
     const counter = client.counter('same', 'counter');
     await counter.increment(10);
