@@ -73,7 +73,8 @@ export function describeTop(view: TopView, bucket?: string, screen?: { rows: num
   return [`${head.join('\n')}\n`, ...texts].join('\n');
 }
 
-const rate = (perS: number): string => (perS > 0 && perS < 10 ? perS.toFixed(1) : readableCount(Math.round(perS)));
+const rate = (perS: number): string =>
+  perS > 0 && perS < 10 ? perS.toFixed(perS < 0.1 ? 2 : 1) : readableCount(Math.round(perS));
 
 function figuresOf({ readsPerS, writesPerS, bytesPerS, errorsPerS, share }: LoadRates): readonly string[] {
   return [

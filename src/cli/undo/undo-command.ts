@@ -66,7 +66,10 @@ export async function undo(bucket: string, options: UndoOptions): Promise<number
   const moments = await Moments.read(from, checksum32, nowMs);
   const [sinceMs, untilMs] = [moments.require(since.ms).atMs, moments.require(until?.ms ?? nowMs).atMs];
   if (!moments.isCurrentSince(moments.require().atMs))
-    throw new FatalError(`${from} does not show what has changed up to now: start its follower`, EXIT.incomplete);
+    throw new FatalError(
+      `${from} does not show what has changed up to now: its follower and the nodes must be running`,
+      EXIT.incomplete,
+    );
   const replay = new Replay(moments, checksum32, range);
   try {
     const before = new BackedUpKeys(await replay.open(sinceMs));
