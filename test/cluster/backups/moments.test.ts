@@ -116,6 +116,8 @@ async function disturb(client: QuorateClient, fastMain: string): Promise<void> {
     await setTimeout(1500);
     await cluster.start([id]);
     await follower.covers([id], 2);
+    // A crash takes the changes since the node's last poll with it, so all others must be covered for that time.
+    await Moments.read(follower.folder, (await loadHashes()).checksum32, Date.now());
   }
   await follower.kill();
   await setTimeout(1500);
