@@ -52,6 +52,8 @@ export const ROUTES: Readonly<Record<string, Coverage>> = {
   exceptOwner: {
     notDrawn: 'it gives up the writes of an owner that never returns; simulated ones return or are replaced',
   },
+  pollChanges: 'feature: backups',
+  unfollow: { notDrawn: 'it only removes the record by which a node misses its follower' },
   beginDrain: DRAIN,
   cancelDrain: DRAIN,
 };
