@@ -41,6 +41,7 @@ export const METHOD = {
   fetchReceipts: 44,
   fetchDeltas: 45,
   findHintedKeys: 46,
+  load: 47,
   counts: 50,
   confirmEpoch: 52,
   fetchProperties: 53,
