@@ -11,9 +11,17 @@ import type { RequestHandler } from '../../../platform/rpc/incoming.ts';
 import { defineMethod } from '../../../platform/rpc/method.ts';
 import { nodeAddress } from '../former-addresses.ts';
 import type { MetadataGroup } from '../raft-group/metadata-group.ts';
+import {
+  adoptRecorded,
+  adoptReported,
+  KNOWN_ADDRESSES,
+  knownAddresses,
+  NO_ADDRESSES,
+  OWN_ADDRESSES,
+} from './address-gossip.ts';
 import type { JoinDeps } from './join-cluster.ts';
 
-/** Asks for the latest start of the sender that a peer knows. */
+/** Asks for the latest start of the sender that a peer knows. It also carries addresses: see `address-gossip.ts`. */
 export const LATEST_START = defineMethod('latestStart', 18);
 
 /** How long a starting node waits for peers that do not respond. */
@@ -26,17 +34,13 @@ const POLL_MS = 500;
 /** A node with an incarnation polls only after this time without a leader. */
 const SILENCE_MS = 3000;
 
-/** The recorded addresses that the sender does not use. */
-const former = z.array(nodeAddress).readonly().default([]);
-
-const requestSchema = nodeAddress.omit({ id: true }).extend({
+const requestSchema = OWN_ADDRESSES.extend({
   number: z.int().min(1).transform(memberNumber),
-  former,
   /** The sender's Raft id, where its write-ahead log ended at its start, and whether it makes up for a loss. */
   log: z.object({ raft: z.int().transform(raftId), openedAt: z.int(), hasResynced: z.boolean() }).optional(),
 });
 
-const replySchema = z.object({
+const replySchema = KNOWN_ADDRESSES.extend({
   /** Empty if no start of the node is known. */
   start: z.string(),
   /** The incarnation of that start. */
@@ -44,11 +48,6 @@ const replySchema = z.object({
   raft: z.number().transform(raftId),
   /** Whether the node is not a member any more, and never will be with this folder. */
   isGone: z.boolean(),
-  /** Gossip: addresses that other nodes have reported for themselves, which the cluster state may lack. */
-  whereabouts: z.array(nodeAddress).readonly(),
-  /** The recorded addresses that the peer uses. */
-  recorded: z.array(nodeAddress).readonly(),
-  former,
   /** Whether the peer has seen the node flush more than its folder has. */
   isBehind: z.boolean().default(false),
   /** The other nodes that the peer sees serving. */
@@ -61,9 +60,7 @@ const NOTHING_KNOWN: LatestStartReply = {
   grant: logIndex(0),
   raft: raftId(0),
   isGone: false,
-  whereabouts: [],
-  recorded: [],
-  former: [],
+  ...NO_ADDRESSES,
   isBehind: false,
   serving: [],
 };
@@ -72,9 +69,6 @@ const NOTHING_KNOWN: LatestStartReply = {
  * Asks the other nodes whether they know a later data folder of this node than the one it runs on. A folder that was
  * restored from a copy has forgotten its votes (rule new-id-after-loss) and its last writes (rule loss-is-noticed), so
  * it must not continue as if nothing had happened. The folder of a member that has left must not be used at all.
- *
- * The nodes also exchange their addresses (gossip). So they find each other even if all have moved, and each knows the
- * new address of only one.
  */
 export class StaleFolderCheck {
   private readonly replied = new Set<NodeId>();
@@ -211,13 +205,12 @@ export class StaleFolderCheck {
         const known = unpackAs(replySchema, outcome.body) ?? NOTHING_KNOWN;
         if (!known.isBehind) this.replied.add(peer);
         for (const id of known.serving) this.seenByOthers.add(id);
-        peers.avoidIfMoving(known.former);
-        peers.useAgain(known.recorded);
+        adoptRecorded(peers, known);
         return known;
       }),
     );
     if (replies.some((known) => known?.isGone) && !this.group.isStopped) throw removedError();
-    for (const known of replies) for (const { id, ...where } of known?.whereabouts ?? []) peers.noteAddress(id, where);
+    for (const known of replies) adoptReported(peers, known ?? NO_ADDRESSES);
     return replies;
   }
 }
@@ -241,9 +234,7 @@ export function latestStartHandler(
     const reply: LatestStartReply = {
       ...(known !== undefined && isSameMember ? known : NOTHING_KNOWN),
       isGone: state !== undefined && isGone(state, from, sender.number),
-      whereabouts: peers.reportedAddresses(),
-      recorded: peers.recordedAddresses(),
-      former: peers.formerAddresses,
+      ...knownAddresses(peers),
       serving: peers.ids.filter(mayLead),
       isBehind: log !== undefined && flushedLogs.isBehind(from, log.raft, log.openedAt),
     };
