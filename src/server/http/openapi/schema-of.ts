@@ -4,6 +4,9 @@ import { z } from 'zod';
  * Names a schema in the description, and makes the compiler check that it describes the type `T`: both must have the
  * same fields, optional fields and members of unions, at every depth. Otherwise the error names the field, as
  * `differsIn`.
+ *
+ * Why is `T` not inferred from the schema? It is also the client's public type, and the declaration of an inferred type
+ * loses the comments of its fields: users' editors and the reference pages would explain none of them.
  */
 export function schemaOf<T>() {
   return <Schema extends z.ZodType>(id: string, schema: Schema & Check<AsJson<T>, AsJson<z.output<Schema>>>): Schema =>
