@@ -311,12 +311,6 @@ export function storeRecord(completed: Sequence, generation: number): Uint8Array
   return new ByteWriter().u8(STATE_VERSION).varint(completed).varint(generation).u8(HAS_DIGESTS).copy();
 }
 
-/** The completed sequence. Undefined if another version of the software wrote the table. */
-export function completedOf(record: Uint8Array): Sequence | undefined {
-  const source = new ByteReader(record);
-  return source.u8() === STATE_VERSION ? source.varint() : undefined;
-}
-
 /** Undefined in a new store. Errors: storage-failed, FatalError. */
 export function tableRecordOf(table: CheckedTable): TableRecord | undefined {
   const record = table.get(STORE_KEY, "the store's own record");

@@ -1,3 +1,4 @@
+import { ByteReader } from '../../../src/core/bytes.ts';
 import type { Partition } from '../../../src/core/ids.ts';
 import type { Sequence } from '../../../src/platform/contracts/ports.ts';
 import type {
@@ -12,7 +13,6 @@ import type {
 import type { DiskSpace } from '../../../src/storage/disk.ts';
 import {
   CHECKSUM_BYTES,
-  completedOf,
   countKey,
   EVERYTHING,
   isMarksKey,
@@ -182,7 +182,8 @@ export class SimulatedDisk {
   /** The state table has every change up to here. */
   get completed(): Sequence {
     const record = this.state?.get(STORE_KEY);
-    return (record && completedOf(record)) ?? 0;
+    // It follows the version.
+    return record === undefined ? 0 : new ByteReader(record.subarray(1)).varint();
   }
 
   /** The objects of the state table as they lie there, each under its key of the table. */
