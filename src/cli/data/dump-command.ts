@@ -1,9 +1,7 @@
 import { tmpdir } from 'node:os';
 import { dirname } from 'node:path';
 import { checkComplete } from '../../client/many-keys/listing.ts';
-import { fieldsOf } from '../../client/requests/response.ts';
 import { siblingsOf } from '../../client/values/results.ts';
-import { bufferOf } from '../../core/bytes.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import { writeAtomically } from '../../storage/atomic-file.ts';
 import { EXIT } from '../exit-codes.ts';
@@ -13,7 +11,7 @@ import type { UrlOptions } from '../remote-command.ts';
 import { forTerminal, LiveLines, print, say } from '../terminal.ts';
 import { bulkClientOf } from './bulk-client.ts';
 import { withPieces } from './dump-pieces.ts';
-import { LINE_END, propertiesAdder, propertiesLine } from './dump-properties.ts';
+import { hasProperties, lineWriter } from './dump-properties.ts';
 import { clusterSource, type DumpSource } from './dump-source.ts';
 import { dumpTable, type ListedValues } from './dump-table.ts';
 import { exitCodeOf } from './list-command.ts';
@@ -27,6 +25,8 @@ export interface DumpOptions extends Pick<UrlOptions, 'url'> {
   /** The file to create or replace. Default: stdout. */
   readonly output?: string;
 }
+
+const LINE_END = '}\n';
 
 /** Resolves to false if the reader has closed the output. */
 type Write = (content: string | Uint8Array) => Promise<boolean>;
@@ -50,7 +50,7 @@ async function dumpSource(source: DumpSource, bucket: string, options: DumpOptio
   // The system's temporary folder is often small, or in memory.
   const folder = output === undefined ? tmpdir() : dirname(output);
   const onEmpty = async (): Promise<void> => {
-    if (propertiesLine(await source.properties()) === '') await source.requireBucket();
+    if (!hasProperties(await source.properties())) await source.requireBucket();
     say(`warning: ${bucket} has no keys${prefix ? ` that begin with ${JSON.stringify(prefix)}` : ''}`);
   };
   const dumpTo = (write: Write): Promise<number> =>
@@ -82,25 +82,25 @@ async function dumpLines(
   const beganMs = performance.now();
   let keys = 0;
   let isComplete = true;
-  let heldBack: Uint8Array = Buffer.alloc(0);
-  const writePage = (lines: Uint8Array): Promise<boolean> => {
+  let heldBack = '';
+  const writePage = (lines: string): Promise<boolean> => {
     if (isTerminal) return write(printable(lines));
-    const all = Buffer.concat([heldBack, lines]);
-    heldBack = all.subarray(-LINE_END.length);
-    return write(all.subarray(0, -LINE_END.length));
+    const all = heldBack + lines;
+    heldBack = all.slice(-LINE_END.length);
+    return write(all.slice(0, -LINE_END.length));
   };
   try {
     const properties = await source.properties();
-    const withProperties = propertiesAdder(properties);
-    for await (const { lines, count, complete } of source.pages()) {
-      for await (const some of withPieces(source, lines))
-        if (!(await writePage(withProperties(some)))) return exitCodeOf(isComplete);
-      keys += count;
+    const textOf = lineWriter(properties);
+    for await (const { entries, complete } of source.pages()) {
+      for await (const lines of withPieces(source, entries))
+        if (!(await writePage(lines.map(textOf).join('')))) return exitCodeOf(isComplete);
+      keys += entries.length;
       isComplete &&= complete;
       // On a terminal it would be mixed with the lines.
       if (!isTerminal) status.show([`dumping ${bucket}: ${rateText(keys, (performance.now() - beganMs) / 1000)}`]);
     }
-    if (keys === 0 && isComplete) await writePage(Buffer.from(propertiesLine(properties)));
+    if (keys === 0 && isComplete && hasProperties(properties)) await writePage(textOf({}));
     await write(heldBack);
   } finally {
     status.show([]);
@@ -113,17 +113,14 @@ async function dumpLines(
 async function* entriesOf(source: DumpSource, bucket: string): AsyncGenerator<ListedValues, void> {
   for await (const page of source.pages()) {
     checkComplete(page);
-    for (const line of bufferOf(page.lines).toString().split('\n').slice(0, -1)) {
-      const { key, siblings } = fieldsOf(JSON.parse(line));
-      yield { key: String(key), siblings: siblingsOf(siblings, { status: 200, isWrite: false }, `${bucket}/${key}`) };
-    }
+    for (const { key, siblings } of page.entries)
+      yield { key, siblings: siblingsOf(siblings, { status: 200, isWrite: false }, `${bucket}/${key}`) };
   }
 }
 
 /** Escapes each line by itself, because {@link forTerminal} would escape the line breaks. */
-const printable = (lines: Uint8Array): string =>
-  bufferOf(lines)
-    .toString('utf8')
+const printable = (lines: string): string =>
+  lines
     .split('\n')
     .map((line) => forTerminal(line))
     .join('\n');

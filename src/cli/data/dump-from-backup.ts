@@ -1,10 +1,11 @@
 import { setImmediate } from 'node:timers/promises';
+import type { Fields } from '../../client/requests/response.ts';
 import type { ReadPiece } from '../../client/values/collection.ts';
 import { bufferOf } from '../../core/bytes.ts';
 import { deletionOf } from '../../core/cluster/bucket-deletion.ts';
 import { keyOf, objectKey } from '../../core/ids.ts';
 import { keyAfter, keyRange } from '../../core/key-range.ts';
-import { stringifyExact } from '../../core/text/exact-json.ts';
+import { parseExact } from '../../core/text/exact-json.ts';
 import { type BackedUpKey, BackedUpKeys } from '../../features/backups/backed-up-keys.ts';
 import { coverageOf } from '../../features/backups/restored-cluster.ts';
 import { shownValue } from '../../features/collections/pages/whole-value.ts';
@@ -12,19 +13,22 @@ import { plainValue } from '../../features/collections/types/json-form.ts';
 import { keyExpiryOf, pieceAt } from '../../features/collections/types/pieces.ts';
 import { valueIn } from '../../features/collections/types/stored-value.ts';
 import { sizeOf } from '../../features/collections/types/value.ts';
+import { siblingJson } from '../../keys/sibling-json.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import { isoDate } from '../../platform/encoding/date-text.ts';
 import { loadHashes } from '../../platform/system/hash.ts';
-import { siblingJson } from '../../replication/coordinator/sibling-json.ts';
+import type { SiblingView } from '../../replication/coordinator/api.ts';
 import { missingPartitions } from '../backup/missing-partitions.ts';
 import { withBackups } from '../backup/with-backups.ts';
 import { EXIT } from '../exit-codes.ts';
 import type { GivenTime } from '../follow/time-option.ts';
 import { say } from '../terminal.ts';
-import type { DumpSource } from './dump-source.ts';
+import type { DumpedEntry, DumpSource } from './dump-source.ts';
 import { unknownBucket } from './empty-dump.ts';
 
-const PAGE_CHARACTERS = 64 * 1024;
+const PAGE_BYTES = 64 * 1024;
+/** The size of a line without its values. */
+const ENTRY_BYTES = 150;
 const MINORITY = 'without a majority of their owners, some keys may be missing or outdated';
 
 /**
@@ -68,17 +72,18 @@ class BackupSource implements DumpSource {
   }
 
   async *pages() {
-    let [text, count] = ['', 0];
-    for (const found of this.keys.keysIn(keyRange(this.bucket, { prefix: this.prefix }))) {
-      text += lineOf(found.pages === undefined ? found : await withWholeValue(found, found.pages));
-      count++;
-      if (text.length < PAGE_CHARACTERS) continue;
-      yield { lines: Buffer.from(text), count, complete: this.isComplete };
-      [text, count] = ['', 0];
+    let [entries, bytes] = [[] as DumpedEntry[], 0];
+    for (const stored of this.keys.keysIn(keyRange(this.bucket, { prefix: this.prefix }))) {
+      const found = stored.pages === undefined ? stored : await withWholeValue(stored, stored.pages);
+      entries.push(entryOf(found));
+      bytes += found.siblings.reduce((sum, { value }) => sum + value.length, ENTRY_BYTES);
+      if (bytes < PAGE_BYTES) continue;
+      yield { entries, complete: this.isComplete };
+      [entries, bytes] = [[], 0];
       // Yields to signals.
       await setImmediate();
     }
-    yield { lines: Buffer.from(text), count, complete: this.isComplete };
+    yield { entries, complete: this.isComplete };
   }
 
   async *pieces(name: string): AsyncGenerator<ReadPiece, void> {
@@ -112,7 +117,12 @@ export function* piecesOf({ siblings: [head], pages }: BackedUpKey): Generator<R
   }
 }
 
-export function lineOf({ key, siblings }: BackedUpKey): string {
+export function entryOf({ key, siblings }: BackedUpKey): DumpedEntry {
+  const fieldsOfSibling = (sibling: SiblingView): Fields => ({
+    ...siblingJson(sibling),
+    // As parsed from a listing, so that both give the same line.
+    ...(sibling.merged && { operation: parseExact(sibling.merged.operation) }),
+  });
   const context = siblings[0]?.fencingToken === undefined ? undefined : '';
-  return `${stringifyExact({ key: keyOf(key), context, siblings: siblings.map(siblingJson) })}\n`;
+  return { key: keyOf(key), context, siblings: siblings.map(fieldsOfSibling) };
 }

@@ -8,8 +8,8 @@ import { withPieces } from './dump-pieces.ts';
 import { clusterSource } from './dump-source.ts';
 
 const linesOf = (documents: readonly object[]): string => documents.map((one) => `${JSON.stringify(one)}\n`).join('');
-const OTHER = { key: 'a', siblings: [{ type: 'map', operation: { x: 1, tooLarge: { y: 1 } } }] };
-const LISTED = linesOf([OTHER, { key: 'b', siblings: [{ dot: '1', tooLarge: { members: 3 } }] }, OTHER]);
+const OTHER = { key: 'a', context: undefined, siblings: [{ type: 'map', operation: { x: 1, tooLarge: { y: 1 } } }] };
+const LISTED = [OTHER, { key: 'b', context: undefined, siblings: [{ dot: '1', tooLarge: { members: 3 } }] }, OTHER];
 const BEGUN = [{ contentType: 'list' }, { piece: ['1'] }, { piece: ['2'] }];
 const WHOLE = [...BEGUN, { complete: true }];
 const lineOf = (piece: number, last?: true) => {
@@ -31,10 +31,9 @@ async function dumped(...streams: (readonly object[])[]): Promise<string> {
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const client = new QuorateClient([`127.0.0.1:${(server.address() as AddressInfo).port}`]);
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of withPieces(clusterSource(client, 'bucket', undefined), Buffer.from(LISTED)))
-    chunks.push(chunk);
-  return Buffer.concat(chunks).toString();
+  let text = '';
+  for await (const lines of withPieces(clusterSource(client, 'bucket', undefined), LISTED)) text += linesOf(lines);
+  return text;
 }
 
 it.each([

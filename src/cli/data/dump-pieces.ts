@@ -2,39 +2,38 @@
 import { setTimeout } from 'node:timers/promises';
 import { ClientError } from '../../client/client-error.ts';
 import { TRANSIENT } from '../../client/many-keys/bulk-retries.ts';
-import { NEWLINE } from '../../client/many-keys/listing.ts';
-import { fieldsOf } from '../../client/requests/response.ts';
 import type { ReadPiece } from '../../client/values/collection.ts';
-import { bufferOf } from '../../core/bytes.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
-import type { DumpSource } from './dump-source.ts';
+import type { DumpedEntry, DumpSource } from './dump-source.ts';
 
-/** Finds candidate lines without parsing them. Values have escaped quotes, but the operation of a map may match too. */
-const MARK = ',"tooLarge":{';
 const ATTEMPTS = 5;
 const PAUSE_MS = 500;
 
-/** Passes on the lines of a listing, with the pieces in place of each collection that they only describe. */
-export async function* withPieces(source: DumpSource, listed: Uint8Array): AsyncGenerator<Uint8Array, void> {
-  const lines = bufferOf(listed);
+/** The lines for the entries, in groups, with the pieces in place of each collection that they only describe. */
+export async function* withPieces(
+  source: DumpSource,
+  entries: readonly DumpedEntry[],
+): AsyncGenerator<readonly object[], void> {
   let done = 0;
-  for (let at = lines.indexOf(MARK); at >= 0; ) {
-    const [start, end] = [lines.lastIndexOf(NEWLINE, at) + 1, lines.indexOf(NEWLINE, at) + 1];
-    const { key, siblings } = fieldsOf(JSON.parse(lines.toString('utf8', start, end)));
-    if (Array.isArray(siblings) && fieldsOf(siblings[0]).tooLarge !== undefined) {
-      yield lines.subarray(done, start);
-      yield* linesOfCollection(source, String(key));
-      done = end;
-    }
-    at = lines.indexOf(MARK, end);
+  for (const [index, { key, siblings }] of entries.entries()) {
+    if (siblings[0]?.tooLarge === undefined) continue;
+    yield entries.slice(done, index);
+    for await (const line of linesOfCollection(source, key)) yield [line];
+    done = index + 1;
   }
-  yield lines.subarray(done);
+  yield entries.slice(done);
 }
 
 /** After a failure it starts over with piece 1, which makes `load` start over too. Errors: ClientError, FatalError. */
-async function* linesOfCollection(source: DumpSource, key: string): AsyncGenerator<Buffer, void> {
-  const lineOf = ({ contentType, members, expires = 'never' }: ReadPiece, piece: number, last?: true): Buffer =>
-    Buffer.from(`${JSON.stringify({ key, piece, last, contentType, expires, json: members })}\n`);
+async function* linesOfCollection(source: DumpSource, key: string): AsyncGenerator<object, void> {
+  const lineOf = ({ contentType, members, expires = 'never' }: ReadPiece, piece: number, last?: true): object => ({
+    key,
+    piece,
+    last,
+    contentType,
+    expires,
+    json: members,
+  });
   let hasBegun = false;
   for (let attempt = 1; ; attempt++) {
     try {

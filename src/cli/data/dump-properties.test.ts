@@ -4,7 +4,7 @@ import { quorate } from '../../../test/support/command-line.ts';
 import { startHttp, type TestServer } from '../../../test/support/http-server.ts';
 import { QuorateClient } from '../../client/quorate-client.ts';
 import { CONTENT_TYPES } from '../../features/collections/types/json-form.ts';
-import { propertiesAdder } from './dump-properties.ts';
+import { lineWriter } from './dump-properties.ts';
 
 let http: TestServer;
 let client: QuorateClient;
@@ -38,10 +38,9 @@ it('changes only the first line if the bucket is tuned', async () => {
   expect(after.lines.filter((line) => !before.lines.includes(line))).toEqual([after.lines[0]]);
 });
 
-it('writes the same bytes for the record in the cluster state, in any order and in any parts', () => {
-  const add = propertiesAdder({ w: 2, isClosed: true, conflict: 'refuse' });
-  expect(['', '{"key":"a"}\n', '{"key":"b"}\n'].map((lines) => String(add(Buffer.from(lines))))).toEqual([
-    '',
+it('writes the same bytes for the record in the cluster state, in any order', () => {
+  const textOf = lineWriter({ w: 2, isClosed: true, conflict: 'refuse' });
+  expect([{ key: 'a' }, { key: 'b' }].map(textOf)).toEqual([
     '{"key":"a","bucket":{"conflict":"linearizable","w":2}}\n',
     '{"key":"b","bucket":{"conflict":"linearizable"}}\n',
   ]);

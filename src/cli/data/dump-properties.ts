@@ -5,35 +5,28 @@
  * 2. Only the first line has the others. Operators tune those, and two dumps must not then differ in every line.
  * 3. A dump without keys has one line with only that field.
  */
-import { bufferOf } from '../../core/bytes.ts';
 import type { BucketProperties, BucketRecord } from '../../core/cluster/bucket-properties.ts';
+import { stringifyExact } from '../../core/text/exact-json.ts';
 
 /**
- * Returns a function that adds the properties to the lines of one dump. Pass it all lines in order, any number of whole
- * ones at a time. The bytes depend on neither the order of the record's fields nor its internal ones.
+ * Returns a function that writes the lines of one dump, with the properties. Pass it all lines in order. The text depends
+ * on neither the order of the record's fields nor its internal ones.
  */
-export function propertiesAdder(record: BucketRecord): (lines: Uint8Array) => Uint8Array {
+export function lineWriter(record: BucketRecord): (line: object) => string {
   const all = dumpedProperties(record);
-  const end = lineEndWith({ conflict: all.conflict, ttl: all.ttl });
-  let nextEnd = lineEndWith(all);
-  return (lines) => {
-    if (nextEnd === LINE_END) return lines;
-    const text = bufferOf(lines)
-      .toString('latin1')
-      .replaceAll(LINE_END, () => {
-        const thisEnd = nextEnd;
-        nextEnd = end;
-        return thisEnd;
-      });
-    return Buffer.from(text, 'latin1');
+  const ofEach = unlessEmpty({ conflict: all.conflict, ttl: all.ttl });
+  let bucket = unlessEmpty(all);
+  return (line) => {
+    const text = `${stringifyExact(bucket === undefined ? line : { ...line, bucket })}\n`;
+    bucket = ofEach;
+    return text;
   };
 }
 
-/** The line of a dump without keys. Empty if there are no properties either. */
-export function propertiesLine(record: BucketRecord): string {
-  const json = JSON.stringify(dumpedProperties(record));
-  return json === '{}' ? '' : `{"bucket":${json}${LINE_END}`;
-}
+export const hasProperties = (record: BucketRecord): boolean => unlessEmpty(dumpedProperties(record)) !== undefined;
+
+const unlessEmpty = (fields: object): object | undefined =>
+  Object.values(fields).some((value) => value !== undefined) ? fields : undefined;
 
 export function dumpedProperties(properties: BucketRecord | BucketProperties) {
   const { conflict, ttl, r, w, writeR, sloppy, valueBytes, quotaBytes } = properties;
@@ -47,11 +40,4 @@ export function dumpedProperties(properties: BucketRecord | BucketProperties) {
     valueBytes,
     quotaBytes,
   };
-}
-
-export const LINE_END = '}\n';
-
-function lineEndWith(properties: object): string {
-  const json = JSON.stringify(properties);
-  return json === '{}' ? LINE_END : `,"bucket":${json}${LINE_END}`;
 }

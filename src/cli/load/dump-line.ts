@@ -98,7 +98,8 @@ function propertiesOf({ bucket, context, piece }: Fields): BucketChanges | undef
   return Object.keys(bucket).length === 0 ? undefined : bucket;
 }
 
-function dumpedKeyIn(fields: Fields, zone: Zone | undefined): DumpedKey {
+/** Errors: an Error that says what is malformed. */
+export function dumpedKeyIn(fields: Fields, zone?: Zone): DumpedKey {
   const { key, siblings, bucket: _, ...version } = fields;
   if (key === undefined) throw new NoKeyError(Object.keys(fields));
   if (typeof key !== 'string') throw new Error('expected a field "key" with text');

@@ -5,11 +5,11 @@ import type { QuorateClient } from '../../client/quorate-client.ts';
 import { formatDot } from '../../core/causality/dot.ts';
 import { keyOf } from '../../core/ids.ts';
 import type { BackedUpKey } from '../../features/backups/backed-up-keys.ts';
-import { lineOf, piecesOf } from '../data/dump-from-backup.ts';
+import { entryOf, piecesOf } from '../data/dump-from-backup.ts';
 import { KeyCreator } from '../data/key-creator.ts';
 import { reportDelay } from '../data/key-errors.ts';
 import { PieceWrites } from '../data/piece-writes.ts';
-import { type DumpedKey, readDumpLine } from '../load/dump-line.ts';
+import { type DumpedKey, dumpedKeyIn } from '../load/dump-line.ts';
 import type { BegunKeys } from './begun-keys.ts';
 import type { ChangedKey } from './changed-keys.ts';
 import { differenceOf } from './crdt-difference.ts';
@@ -136,4 +136,4 @@ function unexpired(found: BackedUpKey | undefined): BackedUpKey | undefined {
 }
 
 /** Errors: an Error, for a counter, set or map beside other values. */
-const dumped = (found: BackedUpKey): DumpedKey => readDumpLine(Buffer.from(lineOf(found))) as DumpedKey;
+const dumped = (found: BackedUpKey): DumpedKey => dumpedKeyIn({ ...entryOf(found) });

@@ -6,7 +6,7 @@ import type { QuorateClient } from '../../client/quorate-client.ts';
 import { type Content, siblingsOf } from '../../client/values/results.ts';
 import { bufferOf } from '../../core/bytes.ts';
 import type { BackedUpKey } from '../../features/backups/backed-up-keys.ts';
-import { siblingJson } from '../../replication/coordinator/sibling-json.ts';
+import { siblingJson } from '../../keys/sibling-json.ts';
 import { piecesOf } from '../data/dump-from-backup.ts';
 
 export interface LiveKey {

@@ -1,10 +1,10 @@
 /** The two formats of a batch that is sent whole. */
 
 import { stringifyExact, withExactNumbers } from '../../../core/text/exact-json.ts';
+import type { ValueFields } from '../../../keys/sibling-json.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import { jsonValue } from '../../../platform/encoding/json-value.ts';
 import { binaryValue, packDocument } from '../../../platform/encoding/message-pack.ts';
-import type { ValueFields } from '../../../replication/coordinator/sibling-json.ts';
 import { BATCH_ITEMS_MAX } from '../http-limits.ts';
 import { readMessagePack } from '../request/message-pack.ts';
 import { parseJson, withoutBom } from '../request/request-body.ts';

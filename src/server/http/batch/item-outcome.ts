@@ -2,10 +2,10 @@
 
 import { stringifyExact } from '../../../core/text/exact-json.ts';
 import { OutOfBounds } from '../../../features/linearizable/requests/precondition-failed.ts';
+import { siblingFields, type ValueFields, versionFields } from '../../../keys/sibling-json.ts';
 import type { StoreError } from '../../../platform/contracts/errors.ts';
 import { jsonValue } from '../../../platform/encoding/json-value.ts';
 import type { GetResult, WriteResult } from '../../../replication/coordinator/api.ts';
-import { siblingFields, type ValueFields, versionFields } from '../../../replication/coordinator/sibling-json.ts';
 import { readReport, writeReport } from '../data/kv-response.ts';
 import { PROBLEMS, problemFields, retryAfterS } from '../response/response.ts';
 

@@ -3,8 +3,8 @@
 import type { Permission } from '../../../core/access/access-rules.ts';
 import type { Condition } from '../../../core/condition.ts';
 import type { Put } from '../../../core/key-change.ts';
+import { DEFAULT_CONTENT_TYPE } from '../../../keys/sibling-json.ts';
 import type { GetRequest, WriteRequest } from '../../../replication/coordinator/api.ts';
-import { DEFAULT_CONTENT_TYPE } from '../../../replication/coordinator/sibling-json.ts';
 import { keyDemand } from '../../serving/admission/demand.ts';
 import type { HttpContext } from '../http-context.ts';
 import { readParameters, type writeParameters } from '../request/query-parameters.ts';

@@ -1,7 +1,7 @@
+import { DEFAULT_CONTENT_TYPE } from '../../../keys/sibling-json.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import { httpDate, isoDate } from '../../../platform/encoding/date-text.ts';
 import type { GetResult, QuorumReport, SiblingView, WriteResult } from '../../../replication/coordinator/api.ts';
-import { DEFAULT_CONTENT_TYPE } from '../../../replication/coordinator/sibling-json.ts';
 import type { HttpContext } from '../http-context.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import {

@@ -1,10 +1,10 @@
 import type { Permission } from '../../../core/access/access-rules.ts';
 import { stringifyExact } from '../../../core/text/exact-json.ts';
+import { siblingFields, type ValueFields } from '../../../keys/sibling-json.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import { jsonValue } from '../../../platform/encoding/json-value.ts';
 import { binaryValue, packDocument } from '../../../platform/encoding/message-pack.ts';
 import type { ListedEntry, ListKeysRequest, ListKeysResult } from '../../../replication/coordinator/api.ts';
-import { siblingFields, type ValueFields } from '../../../replication/coordinator/sibling-json.ts';
 import { listingDemand } from '../../serving/admission/demand.ts';
 import type { HttpContext } from '../http-context.ts';
 import { LIST_LIMIT_MAX, listParameters } from '../request/query-parameters.ts';

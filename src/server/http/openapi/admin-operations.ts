@@ -1,7 +1,7 @@
 /** The operations of the admin routes. Their paths, rights, parameters and bodies come from the routes' own middleware. */
 import type { RouterRoute } from 'hono/types';
 import { z } from 'zod';
-import { DEFAULT_CONTENT_TYPE } from '../../../replication/coordinator/sibling-json.ts';
+import { DEFAULT_CONTENT_TYPE } from '../../../keys/sibling-json.ts';
 import { N_MAX } from '../admin/cluster-routes.ts';
 import type { Accepted } from '../admin/validation.ts';
 import type { KeyRight, Right } from '../middleware/allow.ts';

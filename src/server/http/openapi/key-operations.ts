@@ -2,8 +2,8 @@
 
 import { z } from 'zod';
 import { CRDT_TYPES, type CrdtType } from '../../../core/versions/version.ts';
+import { DEFAULT_CONTENT_TYPE } from '../../../keys/sibling-json.ts';
 import { PATCH_TYPES } from '../../../platform/encoding/patch-types.ts';
-import { DEFAULT_CONTENT_TYPE } from '../../../replication/coordinator/sibling-json.ts';
 import { CURSOR_BODY } from '../data/changes-route.ts';
 import { BATCH_PREFIX, COLLECTIONS_PREFIX, FEED_PREFIX, KV_PREFIX, TYPES_PREFIX } from '../request/request-target.ts';
 import { EVENTS_TYPE, JSON_TYPE, LINES_TYPE, MESSAGE_PACK_TYPE } from '../response/representations.ts';

@@ -1,10 +1,10 @@
 import type { Context } from 'hono';
 import { InvariantViolation } from '../../../core/invariant.ts';
 import { PreconditionFailed } from '../../../features/linearizable/requests/precondition-failed.ts';
+import { versionFields } from '../../../keys/sibling-json.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import { jsonValue } from '../../../platform/encoding/json-value.ts';
 import { PATCH_TYPES } from '../../../platform/encoding/patch-types.ts';
-import { versionFields } from '../../../replication/coordinator/sibling-json.ts';
 import { fencingHeaders } from '../data/kv-response.ts';
 import { type Environment, RESPONSE_ALREADY_SENT } from '../environment.ts';
 import type { HttpContext } from '../http-context.ts';

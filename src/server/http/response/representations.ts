@@ -2,10 +2,10 @@ import { createHash } from 'node:crypto';
 import { bufferOf } from '../../../core/bytes.ts';
 import { formatDot } from '../../../core/causality/dot.ts';
 import { stringifyExact } from '../../../core/text/exact-json.ts';
+import { DEFAULT_CONTENT_TYPE, siblingJson } from '../../../keys/sibling-json.ts';
 import { httpDate } from '../../../platform/encoding/date-text.ts';
 import { headerBytes } from '../../../platform/encoding/header-text.ts';
 import type { SiblingView } from '../../../replication/coordinator/api.ts';
-import { DEFAULT_CONTENT_TYPE, siblingJson } from '../../../replication/coordinator/sibling-json.ts';
 
 export type Representation = 'value' | 'json' | 'multipart';
 

@@ -1,10 +1,10 @@
 /** A sibling as JSON, in responses and in dumps. */
-import { formatDot } from '../../core/causality/dot.ts';
-import { verbatim } from '../../core/text/exact-json.ts';
-import { isoDate } from '../../platform/encoding/date-text.ts';
-import { headerText } from '../../platform/encoding/header-text.ts';
-import { jsonValue } from '../../platform/encoding/json-value.ts';
-import type { SiblingView } from './api.ts';
+import { formatDot } from '../core/causality/dot.ts';
+import { verbatim } from '../core/text/exact-json.ts';
+import { isoDate } from '../platform/encoding/date-text.ts';
+import { headerText } from '../platform/encoding/header-text.ts';
+import { jsonValue } from '../platform/encoding/json-value.ts';
+import type { SiblingView } from '../replication/coordinator/api.ts';
 
 export const DEFAULT_CONTENT_TYPE = 'application/octet-stream';
 
