@@ -1,5 +1,5 @@
 # Alerts for Prometheus, which must scrape the nodes as the job `quorate` (see prometheus.yaml).
-# `npx quorate status --node ID` names most of these problems, and what to do. docs/monitoring.md has the rest.
+# `quorate status --node ID` names most of these problems, and what to do. docs/monitoring.md has the rest.
 #
 # Most rules add up how long a problem has lasted, in steps of 15 s: `count_over_time((...)[15m:15s]) > 5 * 4` means
 # "for more than 5 of the last 15 minutes". With `for: 5m`, one good or failed scrape would begin the wait anew.

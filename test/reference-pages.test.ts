@@ -51,7 +51,7 @@ it('docs/reference/commands.md has every command with its options', async () => 
   });
   await isPage('commands', [
     '# Commands',
-    '`npx quorate COMMAND --help` prints the same. The [exit codes](exit-codes.md) have a page of their own.',
+    '`quorate COMMAND --help` prints the same. The [exit codes](exit-codes.md) have a page of their own.',
     'Commands that call a node accept these options:',
     table(['option', 'meaning'], shared),
     ...sections,

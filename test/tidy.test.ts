@@ -88,6 +88,15 @@ describe('this repository', () => {
     expect(brokenLinks(documents(), isProjectFile)).toEqual([]);
   });
 
+  it('never calls the program through npx, which would offer to download another package of that name', () => {
+    const naming = documents().filter(({ text }) => /\bnpx\s+quorate\b/.test(text));
+    expect(naming.map(({ path }) => path)).toEqual([]);
+  });
+
+  it('has a README of at most 1,000 words', () => {
+    expect(projectFile('README.md').text.match(/\S+/g)?.length).toBeLessThanOrEqual(1000);
+  });
+
   it('has every page in the index of the manual', () => {
     const { text } = projectFile('docs/README.md');
     const pages = documents().map(({ path }) => posix.relative('docs', path));

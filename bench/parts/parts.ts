@@ -46,7 +46,7 @@ async function filledBucket(runner: Runner, options: BenchOptions, cluster: Targ
   const target = conflict ? await inBucket(cluster, conflict) : cluster;
   const [[url], { bucket }] = [options.url, target.store];
   if (url !== undefined) {
-    const command = `npx quorate bucket ${bucket} --delete --url ${url}`;
+    const command = `quorate bucket ${bucket} --delete --url ${url}`;
     sayAtExit(`The written keys stay in the bucket ${bucket}. To delete it: ${command}\n`);
   }
   await runner.fill(target);

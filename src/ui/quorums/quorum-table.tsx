@@ -34,7 +34,7 @@ export function QuorumTable({ r, w, choose }: QuorumTableProps): VNode {
             <p>
               The predictions for each r and w are made from this cluster’s own latencies. They appear once it has
               served a few hundred writes and reads. To measure each r and w now, with a minute of load, run{' '}
-              <code>npx quorate bench quorums --url {location.origin}</code>.
+              <code>quorate bench quorums --url {location.origin}</code>.
             </p>
             <details>
               <summary>What is not measured yet</summary>

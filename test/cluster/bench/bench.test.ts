@@ -95,7 +95,7 @@ describe('the benchmark', () => {
     const [url = ''] = (await sharedCluster()).urls;
     const { stdout } = await run(...SMALL, '--url', url, '--conflict', 'lww');
     const lastLine = stdout.toString().trimEnd().split('\n').at(-1);
-    expect(lastLine).toContain(`npx quorate bucket bench-lww --delete --url ${url}`);
+    expect(lastLine).toContain(`quorate bucket bench-lww --delete --url ${url}`);
   });
 
   it('sends one workload at a fixed rate', async () => {

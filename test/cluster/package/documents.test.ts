@@ -26,7 +26,7 @@ const pages = documents()
   .sort((a, b) => Number(a.path === KILLS) - Number(b.path === KILLS));
 
 const FOLLOWS = `node node_modules/quorate/docs/examples/live.mjs > live.log &
-until grep -m 1 rains live.log; do npx quorate put news today/1 'It rains'; done
+until grep -m 1 rains live.log; do quorate put news today/1 'It rains'; done
 kill $!`;
 
 /** The `quorate` commands of these pages must also work in a closed cluster, with a node on each machine. */

@@ -1,6 +1,6 @@
 /** Runs the commands of a page as its reader would, and compares their output with what the page shows. */
 import { spawn } from 'node:child_process';
-import { chmodSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
@@ -57,7 +57,4 @@ export function install(folder: string): void {
   mkdirSync(join(folder, BIN), { recursive: true });
   symlinkSync(main, join(folder, BIN, 'quorate'));
   symlinkSync(ROOT, join(folder, 'node_modules/quorate'));
-  // The real npx takes longer than most commands that it runs. `installed-package.test.ts` uses it.
-  const npx = '#!/bin/sh\nprogram=$1; shift\nexec "$(dirname "$0")/$program" "$@"\n';
-  writeFileSync(join(folder, BIN, 'npx'), npx, { mode: 0o755 });
 }
