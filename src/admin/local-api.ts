@@ -18,6 +18,7 @@ import {
   type Partition,
   partition,
 } from '../core/ids.ts';
+import type { ChangeSource } from '../features/backups/changes/change-source.ts';
 import type { Buckets } from '../features/buckets/buckets.ts';
 import { StoreError } from '../platform/contracts/errors.ts';
 import type { PeerSecurity, ProcessPort } from '../platform/contracts/ports.ts';
@@ -78,7 +79,7 @@ export class LocalApi implements NodeApi {
     private readonly incoming: () => readonly IncomingTransfer[],
     readonly feeds: NodeApi['feeds'],
     readonly watch: NodeApi['watch'],
-    follower: HealthContext['follower'],
+    private readonly follower: Pick<ChangeSource, 'lagMs' | 'noteDelete'>,
     private readonly security?: PeerSecurity,
     program?: ProcessPort,
   ) {
@@ -186,6 +187,10 @@ export class LocalApi implements NodeApi {
 
   nodes(): Promise<NodesView> {
     return queryStates(this.sources, requireView(this.deps).state.members);
+  }
+
+  noteDelete(bucket: string, key: string): void {
+    this.follower.noteDelete(bucket, key);
   }
 
   top(query: TopQuery): Promise<TopView> {

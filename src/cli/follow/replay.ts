@@ -119,7 +119,7 @@ class ChainReplay {
       const { entry, changes } = block;
       const isLast = covers(entry) && isIn(entry, atMs);
       const count = isLast ? changes.findLastIndex(({ ms }) => entry.startMs + ms <= atMs) + 1 : changes.length;
-      for (const { change } of changes.slice(0, count)) layer.take(change);
+      for (const { change } of changes.slice(0, count)) if (change.kind !== 'delete-request') layer.take(change);
       if (isLast) {
         this.rest = { entry, changes: changes.slice(count) };
         await layer.finish();

@@ -10,16 +10,10 @@ import { LIMITS } from '../load/target-bucket.ts';
 
 export interface BucketPlan {
   readonly isLww: boolean;
-  readonly isLinearizable: boolean;
   /** The properties that a deleted bucket gets back: some before its keys, and its limits after them. */
   readonly properties: BucketChanges;
   readonly limits: BucketChanges;
 }
-
-const kindOf = (conflict: string | undefined) => ({
-  isLww: conflict === 'lww',
-  isLinearizable: conflict === 'linearizable',
-});
 
 /** The deletions of the bucket that have begun between two states. */
 function deletionsBetween(earlier: ClusterState, later: ClusterState, bucket: string): number {
@@ -40,14 +34,14 @@ export async function planBucket(
   const own = dumpedProperties((await client.bucket(bucket).ownProperties({ prefix })) ?? {});
   if (deletionsBetween(since, until, bucket) === 0) {
     if ((own.conflict === 'linearizable') === (old.conflict === 'linearizable') || !since.buckets.has(bucket))
-      return { ...kindOf(own.conflict), properties: {}, limits: {} };
+      return { isLww: own.conflict === 'lww', properties: {}, limits: {} };
   } else if (own.conflict === old.conflict || (own.conflict === undefined && !(await hasKeys(client, bucket)))) {
     const lacking = Object.entries(old).filter(
       ([name, value]) => value !== undefined && Reflect.get(own, name) === undefined,
     );
     const only = (isLimit: boolean) =>
       Object.fromEntries(lacking.filter(([name]) => LIMITS.includes(name) === isLimit));
-    return { ...kindOf(old.conflict), properties: only(false), limits: only(true) };
+    return { isLww: old.conflict === 'lww', properties: only(false), limits: only(true) };
   }
   const conflicts = `${own.conflict ?? 'siblings'}, and had ${old.conflict ?? 'siblings'}`;
   throw new FatalError(`${bucket} now has conflict=${conflicts}: use \`dump --from\` and \`load\``, EXIT.unmet);

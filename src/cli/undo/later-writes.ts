@@ -36,7 +36,9 @@ export async function laterWrites(
   for (const [chain, { bytes }] of new Map(stretches.map((stretch) => [stretch.chain, stretch]))) {
     for await (const { entry, changes } of blocksOf(chain, checksum32, ({ toMs }) => toMs >= fromMs)) {
       for (const { ms, change } of changes) {
-        if (!('key' in change) || change.dots.length === 0 || !isInRange(range, change.key)) continue;
+        if (!('key' in change) || !isInRange(range, change.key)) continue;
+        if (change.kind === 'delete-request' && entry.startMs + ms > atMs) keys.set(change.key, 0);
+        if (change.kind === 'delete-request' || change.dots.length === 0) continue;
         if (entry.toMs >= recentMs) recent.add(change.key);
         if (change.dots.every((dot) => moment.hasSeen(change.partition, dot))) continue;
         const isDelete = change.kind === 'object' && (change.object === undefined || isTombstoneRecord(change.object));

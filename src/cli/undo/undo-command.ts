@@ -91,9 +91,6 @@ export async function undo(bucket: string, options: UndoOptions): Promise<number
 
 const LWW = 'the last write wins in this bucket, so an undo would overwrite a write that races with it';
 
-const NO_TRACE =
-  'a delete of a missing key leaves no trace in this bucket: name keys that were erased since in --except';
-
 class Undo {
   private readonly errors = new KeyErrors();
   private readonly keys: KeyUndo;
@@ -120,7 +117,6 @@ class Undo {
     if (hasProperties) await print(`${bucket} was deleted, and gets back ${JSON.stringify(properties)}\n`);
     await this.forEachKey('planning', async (changed) => (await this.plan(changed))?.verdict);
     if (changes.bucketPlan.isLww) say(`warning: ${LWW}. Stop the clients of these keys first`);
-    if (changes.bucketPlan.isLinearizable && report.hasWrites) say(`warning: ${NO_TRACE}`);
     const next = `Nothing was written. To undo, repeat the command with --since ${since} --until ${until} --yes\n`;
     return this.end(report.hasWrites || hasProperties ? next : '');
   }

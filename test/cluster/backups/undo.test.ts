@@ -90,9 +90,7 @@ describe('after a bad deploy', () => {
     until = await moment();
     for (const bucket of KIND_BUCKETS) {
       for (const key of ['again/overwritten', 'again/deleted', 'again/new']) await client.put(bucket, key, 'later');
-      // A linearizable bucket stores nothing for the delete of a missing key.
-      if (bucket === 'exact' || bucket === 'redis') await client.put(bucket, 'again/erased', 'later');
-      await client.delete(bucket, 'again/erased');
+      await (bucket === 'redis' ? redis.ask('UNLINK again/erased') : client.delete(bucket, 'again/erased'));
     }
   });
 

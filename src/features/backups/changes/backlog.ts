@@ -1,7 +1,6 @@
 import { ByteWriter } from '../../../core/bytes.ts';
 import type { Clock } from '../../../platform/contracts/ports.ts';
-import type { StoreChange } from '../../../platform/contracts/store-change.ts';
-import { writeChange, writeTime } from './change-format.ts';
+import { type Change, writeChange, writeTime } from './change-format.ts';
 import type { Block } from './poll.ts';
 
 const BLOCK_BYTES = 1 << 20;
@@ -39,7 +38,7 @@ export class Backlog {
   }
 
   /** All get the same time, so that no moment lies between them. */
-  add(changes: readonly StoreChange[]): void {
+  add(changes: readonly Change[]): void {
     if (this.open.length >= BLOCK_BYTES) this.cut();
     const ms = Math.round(this.clock.monotonicMs() - this.fromMs);
     if (ms !== this.stampedMs) writeTime(this.open, ms);

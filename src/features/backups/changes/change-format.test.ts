@@ -3,12 +3,11 @@ import { ByteWriter } from '../../../core/bytes.ts';
 import { actorOf } from '../../../core/causality/dot.ts';
 import { dotSetOf } from '../../../core/causality/dot-set.ts';
 import { logIndex, memberNumber, objectKey, partition } from '../../../core/ids.ts';
-import type { StoreChange } from '../../../platform/contracts/store-change.ts';
-import { readChanges, writeChange, writeTime } from './change-format.ts';
+import { type Change, readChanges, writeChange, writeTime } from './change-format.ts';
 
 const dots = [{ actor: actorOf(memberNumber(1), logIndex(2)), counter: 3 }];
 const place = { partition: partition(7), key: objectKey('b', 'k'), dots };
-const CHANGES: readonly StoreChange[] = [
+const CHANGES: readonly Change[] = [
   { kind: 'object', ...place, object: Buffer.from('v') },
   { kind: 'object', ...place, object: undefined },
   { kind: 'splice', ...place, from: 1, removed: 2, inserted: Buffer.from('i') },
@@ -16,10 +15,11 @@ const CHANGES: readonly StoreChange[] = [
   { kind: 'meta', changes: [{ key: 'm', value: undefined }] },
   { kind: 'clock', partition: partition(7), dots: dotSetOf(dots) },
   { kind: 'new-clock', partition: partition(7), causalClock: dotSetOf(dots) },
+  { kind: 'delete-request', key: place.key },
 ];
 /** Followers' folders have these bytes, so they must stay readable. */
 const STORED =
-  '00ac0201070362006b01010203017602070362006b0101020303070362006b010102030102016904016d017605016d06070101020203000707010102020300';
+  '00ac0201070362006b01010203017602070362006b0101020303070362006b010102030102016904016d017605016d06070101020203000707010102020300080362006b';
 
 it('reads and writes the stored form of each change', () => {
   const out = new ByteWriter();

@@ -11,27 +11,47 @@
  *             | 5 | key                                 it was removed
  *             | 6 | partition | dot set                 the clock grew
  *             | 7 | partition | dot set                 it became another one
+ *             | 8 | key                                 a client has asked to delete a linearizable key
  */
 import { ByteReader, type ByteWriter, DecodeError, readList } from '../../../core/bytes.ts';
 import { readDot, writeDot } from '../../../core/causality/dot.ts';
 import { readDotSet, writeDotSet } from '../../../core/causality/dot-set.ts';
-import { decodedObjectKey, partition as partitionAt } from '../../../core/ids.ts';
+import { decodedObjectKey, type ObjectKey, partition as partitionAt } from '../../../core/ids.ts';
 import type { StoreChange } from '../../../platform/contracts/store-change.ts';
 
-const KIND = { time: 0, put: 1, removal: 2, splice: 3, metaPut: 4, metaRemoval: 5, clock: 6, newClock: 7 } as const;
+const KIND = {
+  time: 0,
+  put: 1,
+  removal: 2,
+  splice: 3,
+  metaPut: 4,
+  metaRemoval: 5,
+  clock: 6,
+  newClock: 7,
+  deleteRequest: 8,
+} as const;
+
+/** The delete of a missing key changes no store in a linearizable bucket. But `undo` must not bring that key back. */
+interface DeleteRequest {
+  readonly kind: 'delete-request';
+  readonly key: ObjectKey;
+}
+
+export type Change = StoreChange | DeleteRequest;
 
 export interface TimedChange {
   /** Since the start of its block. */
   readonly ms: number;
-  readonly change: StoreChange;
+  readonly change: Change;
 }
 
 export function writeTime(out: ByteWriter, ms: number): void {
   out.u8(KIND.time).varint(ms);
 }
 
-export function writeChange(out: ByteWriter, change: StoreChange): void {
-  if (change.kind === 'meta') {
+export function writeChange(out: ByteWriter, change: Change): void {
+  if (change.kind === 'delete-request') out.u8(KIND.deleteRequest).string(change.key);
+  else if (change.kind === 'meta') {
     for (const { key, value } of change.changes)
       if (value === undefined) out.u8(KIND.metaRemoval).string(key);
       else out.u8(KIND.metaPut).string(key).bytes(value);
@@ -58,7 +78,8 @@ export function readChanges(bytes: Uint8Array): readonly TimedChange[] {
   return changes;
 }
 
-function readChange(source: ByteReader, kind: number): StoreChange {
+function readChange(source: ByteReader, kind: number): Change {
+  if (kind === KIND.deleteRequest) return { kind: 'delete-request', key: decodedObjectKey(source.string()) };
   if (kind === KIND.metaPut || kind === KIND.metaRemoval) {
     const key = source.string();
     return { kind: 'meta', changes: [{ key, value: kind === KIND.metaPut ? source.bytes() : undefined }] };

@@ -1,9 +1,9 @@
 import { bufferOf } from '../../../core/bytes.ts';
+import { consistencyOf } from '../../../core/cluster/bucket-properties.ts';
 import type { ClusterState } from '../../../core/cluster/cluster-state.ts';
-import { type Partition, partition as partitionAt } from '../../../core/ids.ts';
+import { objectKey, type Partition, partition as partitionAt } from '../../../core/ids.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { Random } from '../../../platform/contracts/ports.ts';
-import type { StoreChange } from '../../../platform/contracts/store-change.ts';
 import { pack } from '../../../platform/encoding/message-pack.ts';
 import { CATCH_UP } from '../../../replication/membership/joining/catch-up.ts';
 import { DELTAS, HINTS } from '../../../replication/replica/hints/hint-format.ts';
@@ -12,6 +12,7 @@ import { IDENTITY } from '../../../storage/folder-format/identity.ts';
 import type { BackupDeps } from '../backup-source.ts';
 import { encodeMetadata } from '../backup-stream.ts';
 import { Backlog } from './backlog.ts';
+import type { Change } from './change-format.ts';
 import { removeHandover, saveHandover, storedHandover } from './handover.ts';
 import type { Poll, PollReply } from './poll.ts';
 
@@ -96,6 +97,14 @@ export class ChangeSource {
     await store.durable(store.applyMeta([{ key: FOLLOWED, value: undefined }]), 'flush');
   }
 
+  /** See `DeleteRequest`. */
+  noteDelete(bucket: string, key: string): void {
+    const { recording } = this;
+    const state = recording && this.deps.currentView()?.state;
+    if (recording === undefined || state === undefined || consistencyOf(state, bucket) === 'eventual') return;
+    this.take(recording.backlog, [{ kind: 'delete-request', key: objectKey(bucket, key) }]);
+  }
+
   viewChanged(): void {
     this.noteMetadata();
   }
@@ -143,7 +152,7 @@ export class ChangeSource {
     this.recording = undefined;
   }
 
-  private take(backlog: Backlog, changes: readonly StoreChange[]): void {
+  private take(backlog: Backlog, changes: readonly Change[]): void {
     const [first] = changes;
     if (first?.kind !== 'meta') backlog.add(changes);
     else {

@@ -1,8 +1,7 @@
 import type { ObjectKey, Partition } from '../../../../src/core/ids.ts';
-import { readChanges } from '../../../../src/features/backups/changes/change-format.ts';
+import { type Change, readChanges } from '../../../../src/features/backups/changes/change-format.ts';
 import { StoreError } from '../../../../src/platform/contracts/errors.ts';
 import type { Store } from '../../../../src/platform/contracts/ports.ts';
-import type { StoreChange } from '../../../../src/platform/contracts/store-change.ts';
 import { spliced } from '../../../../src/storage/splices.ts';
 import type { Simulation } from '../../simulation.ts';
 import type { Machine } from '../../world/machine.ts';
@@ -70,7 +69,7 @@ export class Follower {
     );
   }
 
-  private take(change: StoreChange): void {
+  private take(change: Change): void {
     if (change.kind === 'object') this.copies.set(change.key, change);
     if (change.kind !== 'splice') return;
     const before = this.copies.get(change.key)?.object;
