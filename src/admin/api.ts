@@ -124,7 +124,7 @@ export interface ClusterChanges {
   transfers(): Promise<TransfersView>;
 }
 
-/** Values expire only if `ttl` is set, or if their write specified a TTL. Quorums are strict unless `sloppy` is true. */
+/** Without `ttl`, values do not expire by default. Without `sloppy`, quorums are strict. */
 export type EffectiveProperties = Required<Pick<BucketProperties, 'r' | 'w' | 'conflict' | 'valueBytes'>> &
   BucketProperties &
   DeletionView;
@@ -143,9 +143,9 @@ export interface BucketsView {
   readonly others: readonly string[];
   /** False if there may be more. */
   readonly complete: boolean;
-  /** The buckets that are being deleted, whether or not they still have keys. Absent if there are none. */
+  /** The buckets that are being deleted, if any. */
   readonly deleting?: readonly string[];
-  /** The buckets that have begun to become linearizable, and serve no key until that ends. Absent if there are none. */
+  /** The buckets that are becoming linearizable, if any. Meanwhile they serve no key. */
   readonly converting?: readonly string[];
   /** The counts of the buckets of both lists, ascending, up to `next`. May be absent during an upgrade. */
   readonly usage?: readonly BucketUsage[];
@@ -259,8 +259,8 @@ export interface RingView {
 }
 
 /**
- * The effects of the staged changes. Without any, the effects of rebalancing, which moves nothing if the replicas are
- * well spread. Sizes are estimates, and null if no owner could be asked.
+ * The effects of the staged changes or, without any, of rebalancing. Sizes are estimates, and null if no owner could be
+ * asked.
  */
 export interface PlanView {
   /** Pass it to `apply`. */
@@ -307,13 +307,12 @@ export interface Holding {
 }
 
 /**
- * `impossible`: the cluster has changed, and the changes can no longer be made. `quorum-above-n`, `quorums-apart`: r or
- * w exceeds the new N; r + w no longer exceeds N, so quorums do not overlap. `dead-is-up`, `leaving-is-down`: a member
- * to be declared lost is reachable; one that is to hand over its replicas is not. `joining-is-down`: one that is to
- * fetch replicas is not reachable. `owner-is-down`: partitions wait for an unreachable owner. `quorum-loss`: partitions
- * that have a quorum now would have none until owners are back; such a plan is applied only if that is accepted.
- * `already-changing`: an earlier plan is still changing owners. `size-unknown`: no owner of some partitions could be
- * asked. `disk-space`: a member lacks the space for the replicas that it is to fetch.
+ * `impossible`: the staged changes no longer fit the cluster. `quorum-above-n`: r or w exceeds the new n.
+ * `quorums-apart`: r + w no longer does. `dead-is-up`: a member to be declared lost is reachable. `leaving-is-down`,
+ * `joining-is-down`, `owner-is-down`: a member that the plan needs is not. `quorum-loss`: partitions would lose their
+ * quorum until owners are back, which `apply` must accept. `already-changing`: an earlier plan is in progress.
+ * `size-unknown`: no owner of some partitions could be asked. `disk-space`: a member lacks the space for its new
+ * replicas.
  */
 export interface PlanWarning {
   readonly code:
@@ -376,7 +375,7 @@ export interface HintsView {
 export interface DrainView {
   readonly node: NodeId;
   readonly draining: boolean;
-  /** The remaining tasks, such as `n3, which is down, to take 12 hints`. Empty once the node can be stopped. */
+  /** The remaining tasks, as text. Empty once the node can be stopped. */
   readonly waitsFor: readonly string[];
   /** Partitions that have no quorum without this node, even if all others are up. Absent if there are none. */
   readonly withoutQuorum?: number;

@@ -43,7 +43,7 @@ export interface StateFigures {
   readonly hints: number;
   /** What it retains while other members are unreachable. */
   readonly retention?: Retention | undefined;
-  /** Its largest partition, if a bucket with partition keys has made that far larger than the others. */
+  /** Its largest partition, if partition keys have made it far larger than the others. */
   readonly largePartition?: LargePartition | undefined;
   /** Partitions that differed from another owner's in the last sync, if only by writes in flight. */
   readonly divergentPartitions: number;

@@ -1,6 +1,6 @@
 import type { NodeId } from '../core/ids.ts';
 
-/** Staleness and latency for each r and w in this cluster, simulated with the latencies of its requests. */
+/** Simulated from the latencies of recent requests. */
 export interface QuorumsView {
   readonly node: NodeId;
   readonly n: number;

@@ -36,7 +36,7 @@ export interface RequestsView extends Omit<RequestsInHour, 'fromMs'> {
   readonly node: NodeId;
   /** When the first step began. */
   readonly from: string;
-  /** The five slowest requests for single keys in each of the last ten periods of six minutes, the slowest first. */
+  /** The five slowest requests for single keys of every six minutes, the slowest first. */
   readonly slow: readonly {
     readonly at: string;
     readonly kind: 'read' | 'write';

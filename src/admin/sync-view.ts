@@ -8,7 +8,7 @@ export interface SyncView {
   readonly node: NodeId;
   /** The age of the oldest difference, in ms; null when all owners agree, as far as this node knows. */
   readonly oldestMs: number | null;
-  /** Pairs of a partition and another owner with which this process has not exchanged clocks yet. */
+  /** Pairs of a partition and an owner that this process has not compared yet. */
   readonly unheard: number;
   readonly partitions: readonly PartitionDivergence[];
 }

@@ -144,7 +144,7 @@ function addBackup(program: Command, exitWith: ExitWith): void {
         (await import('./backup/restore-command.ts')).restore(backups, options),
       ),
     );
-  remote(program, 'undo', 'plan how to put back what has changed in a bucket between two times; with --yes, do it')
+  remote(program, 'undo', 'plan how to revert the changes between two times; with --yes, do it')
     .argument('<bucket>')
     .requiredOption('--from <folder>', 'the folder of `quorate backup --follow`')
     .requiredOption('--since <time>', 'the moment to go back to, such as 2030-05-01T12:00:00Z or 10m (ago)', time)

@@ -3,18 +3,17 @@ import { describeMissingNodes, type WriteOutcome } from '../platform/contracts/e
 /** The problem document of a response, or the client's own error in the same shape. */
 export interface ProblemFields {
   /**
-   * One of the server's error codes (`quorum-not-met`, ...), newer servers may know further ones; or what the client
-   * itself finds: `unreachable` (nothing was sent), `no-answer` (the connection broke or the call timed out), `aborted`
-   * (by the call's `signal`), `bad-answer` (not Quorate's), `incomplete` (of a listing), `missing` and `siblings` (of a
-   * result that is read as one value), and the server's `bad-...` for arguments that were not sent at all, and for a
-   * value that is not the JSON it is read as. `not-idempotent` is about the function of an update.
+   * An error code of the server, or of the client: `unreachable` (nothing was sent), `no-answer` (the connection broke
+   * or the call timed out), `aborted`, `bad-answer` (not Quorate's), `incomplete` (a listing), `missing` and `siblings`
+   * (a result is not one value), `not-idempotent` (the function of an update), or `bad-...` for invalid arguments and
+   * JSON. Newer servers may add codes.
    */
   readonly code: string;
   readonly title: string;
   readonly detail: string;
   /** The HTTP status; missing if there was no response. */
   readonly status?: number;
-  /** The outcome of a write: `not_applied` (proved, safe to retry) or `unknown`. */
+  /** After `not_applied`, a write is safe to retry. */
   readonly outcome?: WriteOutcome;
   readonly retryable?: boolean;
   /** The parameter, header or field of the body that the node has rejected, such as `r` or `items.3.ttl`. */

@@ -103,13 +103,11 @@ import { encodeValue, hasBytes, type StoredValue } from './values/stored-value.t
 const LINES_TYPE = 'application/x-ndjson';
 
 /**
- * A client of a cluster, through any of its nodes: each request goes to the first URL that can serve it, or with
- * `ringAware` to an owner of its key. A node that has failed gets requests again some seconds after it is ready. A slow
- * one is avoided: see {@link ClientOptions.hedge}.
+ * A client of a cluster. Each request goes to the first URL that can serve it, or with `ringAware` to an owner of its
+ * key.
  *
- * Every method throws {@link ClientError}. A write that may have been applied is never retried automatically, unless
- * the nodes would recognise the retry: its error then has the outcome `unknown`, and the program decides. See
- * {@link ClientOptions.retryWrites}.
+ * Every method throws {@link ClientError}. A write that may have been applied is retried only if the nodes would
+ * recognise the retry: see {@link ClientOptions.retryWrites}.
  */
 export class QuorateClient extends ClusterAdmin {
   protected readonly calls: ClientCalls;
@@ -190,8 +188,8 @@ export class QuorateClient extends ClusterAdmin {
   }
 
   /**
-   * Writes a value if the key has none; returns undefined if it has one. Of several concurrent calls, one succeeds.
-   * Only in linearizable buckets (`conflict: linearizable`).
+   * Writes a value if the key has none, and otherwise returns undefined. Of concurrent calls, one succeeds. Only in
+   * linearizable buckets.
    * @example const isMine = (await client.create('names', 'ada', 'user-17')) !== undefined;
    */
   async create(
@@ -218,8 +216,8 @@ export class QuorateClient extends ClusterAdmin {
   }
 
   /**
-   * Changes when a key's value expires, without sending it again: `touch('sessions', id, { ttl: '30m' })`. Returns
-   * undefined if the key has no value. It never undoes a concurrent put or delete.
+   * Changes when a value expires. Returns undefined if the key has no value. It never undoes a concurrent put or
+   * delete.
    */
   async touch(bucket: string, key: string, options: TouchOptions = {}): Promise<WriteResult | undefined> {
     checkOptions(options, 'touch');
@@ -245,8 +243,8 @@ export class QuorateClient extends ClusterAdmin {
   }
 
   /**
-   * Changes parts of a JSON value in a linearizable bucket: all operations or none, and once, however often it is retried.
-   * Errors: `patch-failed`, with the index of the operation in `problem.operation`; `not-found`; `wrong-type`.
+   * Changes parts of a JSON value in a linearizable bucket: all operations or none, and only once. Errors:
+   * `patch-failed`, with the index of the operation in `problem.operation`; `not-found`; `wrong-type`.
    * @example
    * await client.patch('players', 'ada', [
    *   { op: 'increment', path: '/gold', value: -30, min: 0 },
@@ -287,14 +285,12 @@ export class QuorateClient extends ClusterAdmin {
   }
 
   /**
-   * Read-modify-write: reads a key, and writes what `next` returns for its values: none, one, or siblings to be merged.
-   * Returning `DELETE` deletes the key; returning `UNCHANGED` writes nothing. After a concurrent write, `next` is called
-   * again with all present values. In an ordinary bucket these include its own result, so it must be idempotent,
-   * which further calls check.
+   * Reads a key, and writes what `next` returns for its values: none, one, or siblings. After a concurrent write,
+   * `next` is called again. In an ordinary bucket it then also gets its own result, so it must be idempotent.
    *
-   * Returns what is stored in the end. Errors: `conflict` if there was a concurrent write in each attempt;
-   * `not-idempotent`; `bad-bucket` if the last write wins there; `bad-body` if `next` returns nothing for a value;
-   * `bad-parameter`, see {@link UpdateOptions.keep}.
+   * Returns what is stored. Errors: `conflict` if every attempt loses a race; `not-idempotent`; `bad-bucket` if the
+   * last write wins there; `bad-body` if `next` returns nothing for a value; `bad-parameter`, see
+   * {@link UpdateOptions.keep}.
    * @example await client.update('scores', 'ada', (all) => Math.max(42, ...all.map((one) => one.json<number>())));
    */
   update<Next extends UpdateFunction>(
@@ -327,8 +323,8 @@ export class QuorateClient extends ClusterAdmin {
   }
 
   /**
-   * A handle on the set (CRDT) under this key. It does not write a value: that is {@link put}. Errors: `bad-bucket`,
-   * `bad-key`; `bad-parameter` for a third argument.
+   * A set (CRDT). To write a value, use {@link put}. Errors: `bad-bucket`, `bad-key`; `bad-parameter` for a third
+   * argument.
    * @example await client.set('tags', 'post-7').add(['news', 'sport']);
    */
   set(bucket: string, key: string, ...more: readonly never[]): TextSet {
@@ -436,8 +432,7 @@ export class QuorateClient extends ClusterAdmin {
 
   /**
    * Sends up to 1000 operations in one request, and returns their results in the same order. Those of one key run in
-   * order; a batch is not a transaction. Rejects only if the whole request fails: with the outcome `unknown`, some
-   * operations may have been applied. So check each result, or pass them to `throwIfFailed`.
+   * order; a batch is not a transaction. Rejects only if the whole request fails, so check each result.
    * @example throwIfFailed(await client.batch('carts', [{ op: 'get', key: '1' }, { op: 'delete', key: '2' }]));
    */
   async batch(
@@ -540,16 +535,13 @@ export class QuorateClient extends ClusterAdmin {
     return documentOf<ClusterView>(response, 'partitions').partitions;
   }
 
-  /** All keys of a bucket, fetched on demand: `for await (const key of client.keys('users', { prefix: 'a' }))`. */
+  /** Iterates over all keys of a bucket. */
   async *keys(bucket: string, options: KeysOptions = {}): AsyncGenerator<string, void> {
     checkOptions(options, 'keys');
     for await (const { keys } of allPages((page) => this.list(bucket, page), options)) yield* keys;
   }
 
-  /**
-   * Iterates over all keys like {@link keys}, with their values: `for await (const { key, siblings } of
-   * client.entries('users'))`.
-   */
+  /** Like {@link keys}, with their values. */
   async *entries(bucket: string, options: KeysOptions = {}): AsyncGenerator<ListedEntry, void> {
     checkOptions(options, 'keys');
     const pages = allPages((page) => this.list(bucket, page), { ...options, values: true });
@@ -558,8 +550,8 @@ export class QuorateClient extends ClusterAdmin {
 
   /**
    * Deletes all keys that begin with `prefix`, in batches, and returns their number. It is not atomic: keys that are
-   * written meanwhile may stay. A delete that nodes cannot serve is retried for a minute. After an error, call it again.
-   * Errors: `incomplete` if too few owners list their keys; `bad-parameter` for an empty prefix.
+   * written meanwhile may stay. Failed deletes are retried for a minute; after an error, call it again. Errors:
+   * `incomplete` if too few owners list their keys; `bad-parameter` for an empty prefix.
    * @example const count = await client.deletePrefix('files', 'tenant-7/');
    */
   async deletePrefix(bucket: string, prefix: string, options: DeletePrefixOptions = {}): Promise<number> {
@@ -574,8 +566,8 @@ export class QuorateClient extends ClusterAdmin {
   }
 
   /**
-   * The change feed of a bucket, without end. The last state of each key is delivered at least once, and in order.
-   * Fails over to another node if one dies; ends when the loop does, or without an error by `signal`.
+   * The change feed of a bucket: it delivers the last state of each key at least once and in order, even if a node
+   * dies. `signal` ends it without an error.
    * @example
    * const feed = client.changes('carts');
    * await feed.ready; // all later writes are delivered

@@ -59,12 +59,12 @@ function membershipMetrics({ gauge, flag, total, duration }: Metrics, { api, mem
   flag('granted', '1 if this node may coordinate writes.', () => membership.servingState.actor !== undefined);
   flag(
     'provisional_reads',
-    '1 while this node answers reads from data that may be old, because it has found no metadata leader since its start.',
+    '1 while reads may be stale, because this node has found no metadata leader since its start.',
     () => membership.servingState.isProvisional,
   );
-  gauge('raft_term', 'Raft term of the metadata group, as this node knows it.', raft('term'));
-  gauge('raft_commit', 'Index of the last committed entry of the metadata log, as this node knows it.', raft('commit'));
-  gauge('raft_applied', 'Index of the last entry of the metadata log that this node has applied.', raft('applied'));
+  gauge('raft_term', 'Raft term of the metadata group.', raft('term'));
+  gauge('raft_commit', 'Index of the last committed entry of the metadata log.', raft('commit'));
+  gauge('raft_applied', 'Index of the last applied entry of the metadata log.', raft('applied'));
   flag('raft_leader', '1 if this node leads the metadata group.', () => membership.raftMetrics?.isLeader);
   for (const seen of ['up', 'suspect', 'down'] as const) {
     gauge(`members_${seen}`, `Members that this node sees as ${seen}. It sees itself as up.`, () => {
@@ -90,19 +90,15 @@ function membershipMetrics({ gauge, flag, total, duration }: Metrics, { api, mem
 }
 
 function transferMetrics({ gauge }: Metrics, { api, membership, incoming }: Node): void {
-  gauge(
-    'catching_up',
-    'Partitions that this node does not serve yet, because it has lost data and must first ask their other owners.',
-    () => (membership.view === undefined ? 0 : api.catchUp().partitions.length),
+  gauge('catching_up', 'Partitions that this node must resync before it serves them.', () =>
+    membership.view === undefined ? 0 : api.catchUp().partitions.length,
   );
-  gauge('transfers', 'Partitions that this node is fetching, to become an owner of them.', () => incoming().length);
+  gauge('transfers', 'Partitions that are moving to this node.', () => incoming().length);
   gauge('transfer_received_bytes', 'Bytes received so far of the partitions in quorate_transfers.', () =>
     incoming().reduce((sum, { receivedBytes }) => sum + receivedBytes, 0),
   );
-  gauge(
-    'transfer_missing_bytes',
-    'Bytes still to fetch of the partitions in quorate_transfers, estimated from the sizes of other copies.',
-    () => (membership.view === undefined ? 0 : api.changes.missingBytes()),
+  gauge('transfer_missing_bytes', 'Estimated bytes still to fetch of the partitions in quorate_transfers.', () =>
+    membership.view === undefined ? 0 : api.changes.missingBytes(),
   );
 }
 
@@ -137,7 +133,7 @@ function requestMetrics({ total, duration }: Metrics, { replicas, readRepairs, w
     'Times that a write was forwarded to one more owner, because the others were slow',
     () => writes.hedged,
   );
-  duration('read_hedge_delay', 'Time that a read waits for its replicas before it asks one more.', () => hedge.delayMs);
+  duration('read_hedge_delay', 'Time before a read asks one more replica.', () => hedge.delayMs);
   total('request_messages', 'Messages that requests have sent to other nodes', () => hedges.messages);
   total('hedges', 'Messages of requests that were hedges', () => hedges.hedged);
   total('hedges_deferred', 'Times that a hedge had to wait, because the budget was spent', () => hedges.deferred);
@@ -153,7 +149,7 @@ function requestMetrics({ total, duration }: Metrics, { replicas, readRepairs, w
 
 function hintMetrics({ gauge, total }: Metrics, { hints, handoff }: Node): void {
   gauge('hints', 'Hints kept: writes for unreachable nodes.', () => hints.count);
-  gauge('hint_bytes', 'Bytes of the hints that this node keeps: limits.hintBytes at most.', () => hints.bytes);
+  gauge('hint_bytes', 'Bytes of hints kept, up to limits.hintBytes.', () => hints.bytes);
   total('hints_removed', 'Hints delivered', () => hints.removed);
   total('hints_refused', 'Hints refused for lack of room', () => hints.rejected);
   gauge(
@@ -224,17 +220,13 @@ function antiEntropyMetrics({ gauge, total, duration }: Metrics, { api, antiEntr
   );
   gauge(
     'content_unknown',
-    'Partitions whose values cannot be compared yet, because this node has yet to read them, to restore a record or to catch up with another owner.',
+    'Partitions that cannot be compared until this node has read, repaired or resynced them.',
     () => contents.unknown,
   );
 }
 
 function recoveryMetrics({ gauge, total }: Metrics, { replicas, recovery }: Node): void {
-  gauge(
-    'damaged_keys',
-    'Keys whose record on this node cannot be read, and has yet to be restored from the other owners.',
-    () => replicas.damaged.count,
-  );
+  gauge('damaged_keys', 'Keys with an unreadable record that is not yet restored.', () => replicas.damaged.count);
   gauge('incomplete_keys', 'Always 0. Kept for existing dashboards: see quorate_damaged_keys.', () => 0);
   total(
     'record_losses',
@@ -274,11 +266,7 @@ function storageMetrics({ registry, gauge, flag, total }: Metrics, { replicas }:
     'Writes refused because the disk is nearly full, from clients and from other nodes',
     () => replicas.capacity.rejected,
   );
-  gauge(
-    'objects',
-    'Keys stored on this node, also deleted ones whose causal context is still needed, and pages of large collections.',
-    stat('objects'),
-  );
+  gauge('objects', 'Stored keys, tombstones, and pages of large collections.', stat('objects'));
   total('store_flushes', 'Flushes of the write-ahead log', stat('flushes'));
   total('store_log_bytes', 'Bytes appended to the write-ahead log', stat('logBytes'));
   total(
@@ -309,7 +297,7 @@ function storageMetrics({ registry, gauge, flag, total }: Metrics, { replicas }:
   liveCounter(
     registry,
     'quorate_store_commit_retries_total',
-    "Commits to the state file that were tried again after a fault in LMDB's list of free pages.",
+    "Commits retried after a fault in LMDB's list of free pages.",
     [],
     () => [[{}, store.stats().commitRetries]],
   );
@@ -330,12 +318,12 @@ function slownessMetrics({ registry, gauge, duration }: Metrics, { api, membersh
   );
   gauge(
     'peers_avoided',
-    'Peers that do not get their full share of requests, because they were slow or have just returned.',
+    'Peers that get fewer requests, because they were slow or have just returned.',
     () => avoided().length,
   );
   gauge(
     'paused_ratio',
-    'Share of the last seconds in which this process could not react: it was stopped, had no processor, or was blocked.',
+    'Share of the last seconds in which this process was stopped, blocked or without a processor.',
     () => vitals.symptoms.pausedPercent / 100,
   );
   duration(

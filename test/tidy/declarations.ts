@@ -24,10 +24,12 @@ export function declare(name: string, file: string, found: Map<string, string>):
   for (const [mentioned] of text.matchAll(/\b[A-Z]\w+/g)) declare(mentioned, file, found);
 }
 
-/** Without what programs do not call. */
+/** Without what programs do not call, and the helper types that only the compiler needs. */
 function readable(declaration: string): string {
   return declaration
     .replace(/(?:^ +\/\*\*(?:(?!\*\/)[\s\S])*\*\/\n)?^ +(?:private |protected |constructor\((?!urls)).*\n/gm, '')
+    .replace(' extends CrdtHandle', '')
+    .replace(/Branded<(\w+), '\w+'>/, '$1')
     .replace(/^(?: {4})+/gm, (indentation) => ' '.repeat(indentation.length / 2))
     .replace(/^(?:export (?:declare )?|declare )/m, '');
 }

@@ -12,7 +12,7 @@ export interface SharedMachines {
   readonly partitions: number;
   /** The maximum number of them that would lose a default quorum with one machine. */
   readonly withoutQuorum: number;
-  /** Whether nodes of one machine are in different zones, which hides from the planner that they share it. */
+  /** Whether nodes of one machine are in different zones, which misleads the planner. */
   readonly hasMixedZones: boolean;
 }
 

@@ -23,7 +23,7 @@ const POLL_MS = 500;
 export function addDrain(program: Command, exitWith: ExitWith): void {
   remote(program, 'drain', 'prepare a node for a stop: deliver its hints, and transfer its leadership')
     .addOption(new Option('--timeout <duration>', 'how long to wait').argParser(durationMs).default(TIMEOUT_MS, '1m'))
-    .option('--cancel', 'cancel the preparation: the node will not stop')
+    .option('--cancel', 'cancel the preparation')
     .action(exitWith(drain));
 }
 

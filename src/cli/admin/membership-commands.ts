@@ -24,14 +24,14 @@ interface ChangeOptions extends ApplyOptions {
 
 type ReplaceOptions = ChangeOptions & { readonly dead: string; readonly with: string };
 
-const ACCEPT = ['--accept-quorum-loss', 'apply even if partitions temporarily lose their quorum'] as const;
+const ACCEPT = ['--accept-quorum-loss', 'apply even if partitions temporarily lose quorum'] as const;
 
 export function addMembershipCommands(program: Command, exitWith: ExitWith): void {
   const changing = (name: string, description: string): Command =>
     remote(program, name, description)
-      .option('--yes', 'apply it immediately; refused if other changes are staged')
+      .option('--yes', 'apply immediately, unless other changes are staged')
       .option(...ACCEPT)
-      .addOption(new Option('--discard', 'remove it from the staged changes').conflicts('yes'));
+      .addOption(new Option('--discard', 'unstage this change').conflicts('yes'));
   changing('join', 'admit a waiting node, or cancel the `leave` of a member')
     .argument('<id>')
     .action(exitWith((id: string, options: ChangeOptions) => stage({ kind: 'join', id }, options)));

@@ -52,7 +52,7 @@ export function addDataCommands(program: Command, exitWith: ExitWith): void {
     .option('--meta <name=value>', 'user metadata; repeatable', metaEntry)
     .option('--ttl <duration>', 'the value expires after this time, such as 30m or 7d', ttl)
     .option('--expires <time>', 'instead of --ttl: never, or a time such as 2030-01-31T12:00:00Z')
-    .option('--if-absent', 'only if the key has no value (linearizable buckets); otherwise exit with 6')
+    .option('--if-absent', 'exit with 6 if the key has a value (linearizable buckets)')
     .action(
       exitWith(async (bucket: string, key: string, value: string | undefined, options: PutOptions & KeyOptions) => {
         const bytes = value ?? (await buffer(process.stdin));
@@ -63,7 +63,7 @@ export function addDataCommands(program: Command, exitWith: ExitWith): void {
     .arguments('<bucket> <key>')
     .option('--ttl <duration>', "the value expires this long from now; default: the bucket's ttl", ttl)
     .option('--expires <time>', 'instead of --ttl: never, or a time such as 2030-01-31T12:00:00Z')
-    .option('--json', 'print one JSON document: the quorum, and the new ETag in a linearizable bucket')
+    .option('--json', 'print the quorum and any new ETag as JSON')
     .action(exitWith(touch));
   withWrite(remote(program, 'delete', 'delete a key, or all keys with a prefix'))
     .arguments('<bucket> [key]')
@@ -109,7 +109,7 @@ export function addDataCommands(program: Command, exitWith: ExitWith): void {
     )
     .option('--at <time>', AT_HELP, time)
     .option('--csv', 'export a table for spreadsheets, with the fields of JSON objects as columns')
-    .option('--output <file>', 'write to this file, which is created or replaced only once the dump is complete')
+    .option('--output <file>', 'create or replace this file once the dump is complete')
     .action(exitWith((bucket: string, options: DumpOptions) => dump(bucket, options)));
   remote(program, 'changes', 'print the changes of a bucket, one JSON document per line, until Ctrl-C')
     .argument('<bucket>')
@@ -128,7 +128,7 @@ export function addDataCommands(program: Command, exitWith: ExitWith): void {
         'the time zone of `expires` where it has none, such as UTC or Europe/Paris',
       ).conflicts('key'),
     )
-    .option('--if-absent', 'store only the keys that have no value, and leave all others alone')
+    .option('--if-absent', 'store only the keys that have no value')
     .option('--r <level>', 'replace only the versions found on this many replicas; default: a majority', levelFrom(1))
     .option('--w <level>', 'replicas that must acknowledge each write', levelFrom(1))
     .action(
@@ -150,8 +150,8 @@ function withWrite(command: Command): Command {
       "without --context: replace only the versions found on this many replicas; default: a majority, or for one key the bucket's writeR",
       levelFrom(1),
     )
-    .option('--context <token>', 'replace only the versions that the read with this context returned')
-    .option('--idempotency-key <name>', 'a name for this write: retries with the same name are applied once');
+    .option('--context <token>', 'replace only the versions that this context covers')
+    .option('--idempotency-key <name>', 'retries with this name are applied once');
 }
 
 function withQuorum(command: Command): Command {
@@ -160,13 +160,13 @@ function withQuorum(command: Command): Command {
     .option('--pw <level>', 'how many of them must be owners', levelFrom(0))
     .option('--sloppy <boolean>', 'whether fallbacks may replace unreachable owners', trueOrFalse)
     .option('--timeout <duration>', "the request's deadline", timeoutMs)
-    .option('--if-match <etag>', 'only if the value still has this ETag (linearizable buckets); otherwise exit with 6');
+    .option('--if-match <etag>', 'exit with 6 unless the value has this ETag (linearizable buckets)');
 }
 
 function withOutput(command: Command): Command {
   return command
     .option('--show-context', 'print the causal context on stderr')
-    .option('--json', 'print one JSON document: context, quorum, and the value if there is one');
+    .option('--json', 'print the context, quorum and any value as JSON');
 }
 
 async function get(bucket: string, key: string, options: ReadOptions & KeyOptions): Promise<number> {

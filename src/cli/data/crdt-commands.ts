@@ -22,11 +22,11 @@ interface CrdtOptions
 export function addCrdtCommands(program: Command, exitWith: ExitWith): void {
   const add = (type: CrdtType, description: string, options: (command: Command) => Command): void => {
     options(remote(program, type, description).arguments('<bucket> <key>'))
-      .option('--r <level>', 'replicas that must respond to a read, or whose elements a removal removes', levelFrom(1))
+      .option('--r <level>', 'replicas that a read or a removal asks', levelFrom(1))
       .option('--w <level>', 'replicas that must acknowledge a change', levelFrom(1))
-      .option('--ttl <duration>', 'with a change: the whole value expires after this time, such as 30m or 7d', ttl)
+      .option('--ttl <duration>', 'with a change: the whole value expires after this time', ttl)
       .option('--expires <time>', 'instead of --ttl: never, or a time such as 2030-01-31T12:00:00Z')
-      .option('--idempotency-key <name>', 'a name for this change: retries with the same name are applied once')
+      .option('--idempotency-key <name>', 'retries with this name are applied once')
       .option('--timeout <duration>', "the request's deadline", timeoutMs)
       .action(
         exitWith((bucket: string, key: string, options: CrdtOptions, command: Command) => {

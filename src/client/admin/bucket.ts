@@ -9,8 +9,8 @@ import { type BucketChanges, ownPropertiesOf, PropertyChange } from './property-
 
 export interface ConfigureOptions extends SignalOption {
   /**
-   * Called if some members are not known to have the change. One that is cut off applies the old properties meanwhile.
-   * `noLeader`: the error that the call has overlooked, because one node has shown that nothing would change.
+   * Called with the members that may still apply the old properties. `noLeader`: the error that the call has ignored,
+   * because nothing would change.
    */
   readonly onUnconfirmed?: ((members: readonly string[], noLeader?: ClientError) => void) | undefined;
 }
@@ -44,8 +44,8 @@ export class Bucket {
   }
 
   /**
-   * Only the properties that were set for this bucket. It needs no `admin` right, but `read` on the bucket or on
-   * `prefix`. Undefined if the node does not send them.
+   * Only the properties that were set for this bucket. It needs just `read` on the bucket or on `prefix`. Undefined if
+   * the node does not send them.
    */
   async ownProperties(
     options: SignalOption & { readonly prefix?: string | undefined } = {},
@@ -65,8 +65,7 @@ export class Bucket {
 
   /**
    * Changes the named properties: `{ ttl: '12h', r: null }`. To make a bucket linearizable, it waits for all members,
-   * up to the client's `deadlineMs`. While no known node has a metadata leader, it succeeds only if the bucket has
-   * these properties already. Errors: `no-leader` otherwise.
+   * up to the client's `deadlineMs`. Errors: `no-leader`, unless the bucket already has these properties.
    */
   async configure(changes: BucketChanges, options: ConfigureOptions = {}): Promise<void> {
     rejectUnknown(changes, PROPERTIES, []);
@@ -84,8 +83,8 @@ export class Bucket {
   }
 
   /**
-   * Deletes the bucket with all keys and properties. If the result has `deleting`, the nodes go on by themselves, and
-   * {@link properties} shows when they are done. Errors: `not-found` if it has neither keys nor properties.
+   * Deletes the bucket with all keys and properties. If the result has `deleting`, poll {@link properties} for the end.
+   * Errors: `not-found` if it has neither keys nor properties.
    */
   async delete(options: SignalOption = {}): Promise<DeletionView> {
     const response = await this.calls.request('DELETE', `/v1/buckets/${this.name}`, options);

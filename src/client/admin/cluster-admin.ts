@@ -35,7 +35,7 @@ export interface BucketsOptions extends SignalOption {
 /** Missing rights are not granted. */
 export type AskedRights = { readonly [Name in keyof TokenRights]?: TokenRights[Name] | undefined };
 
-/** The methods of {@link QuorateClient} for operators: the state of the cluster, its members, and its tokens. */
+/** The methods of {@link QuorateClient} for operators. */
 export abstract class ClusterAdmin {
   protected abstract readonly calls: ClientCalls;
 
@@ -54,10 +54,7 @@ export abstract class ClusterAdmin {
     return this.calls.view<NodesView>('/v1/cluster/nodes', options, ['nodes']);
   }
 
-  /**
-   * The reads and writes that the responding node has served in the last hour, the slowest of them, and the buckets
-   * that it has throttled. Give the client one URL: each node has its own.
-   */
+  /** The responding node's requests of the last hour. Give the client only that node's URL. */
   async requests(options: SignalOption = {}): Promise<RequestsView> {
     return this.calls.view<RequestsView>('/v1/cluster/requests', options, ['node', 'reads', 'writes', 'slow']);
   }
@@ -80,10 +77,7 @@ export abstract class ClusterAdmin {
     });
   }
 
-  /**
-   * Predicts latency and staleness for each r and w in this cluster. With an aim it also names the cheapest setting
-   * that meets it.
-   */
+  /** Predicts latency and staleness for each r and w, and names the cheapest setting that meets `aim`. */
   async quorums(aim: QuorumAim = {}, options: SignalOption = {}): Promise<QuorumsView> {
     return this.calls.view<QuorumsView>('/v1/cluster/quorums', options, ['node', 'rows', 'waitsFor'], aimQuery(aim));
   }
@@ -94,8 +88,8 @@ export abstract class ClusterAdmin {
   }
 
   /**
-   * The partitions that the responding node must resync before it serves them again. Give the client one URL: each node
-   * has its own.
+   * The partitions that the responding node must resync before it serves them again. Give the client only that node's
+   * URL.
    */
   async catchUp(options: SignalOption = {}): Promise<CatchUpView> {
     return this.calls.view<CatchUpView>('/v1/cluster/catch-up', options, ['node', 'partitions', 'excepted']);
@@ -107,10 +101,7 @@ export abstract class ClusterAdmin {
     return documentOf<CatchUpView>(response, 'node', 'partitions', 'excepted');
   }
 
-  /**
-   * Drains that node before it is stopped: it hands over what others need, and returns what is left. It still serves
-   * requests, but reports to load balancers that it is not ready. Call it until nothing is left.
-   */
+  /** Prepares that node for a stop: it delivers its hints, and fails `/readyz`. Call it until `waitsFor` is empty. */
   async drain(options: SignalOption = {}): Promise<DrainView> {
     const response = await this.calls.request('POST', '/v1/cluster/drain', options);
     return documentOf<DrainView>(response, 'node', 'draining', 'waitsFor');
@@ -122,7 +113,7 @@ export abstract class ClusterAdmin {
     return documentOf<DrainView>(response, 'node', 'draining', 'waitsFor');
   }
 
-  /** Stages a change of membership or ownership, in addition to earlier ones. Nothing moves before {@link apply}. */
+  /** Adds a change to the staged ones. Nothing moves before {@link apply}. */
   async stage(change: ClusterChange, options: SignalOption = {}): Promise<void> {
     await this.calls.change('POST', '/v1/cluster/plan', options, change);
   }
@@ -146,8 +137,8 @@ export abstract class ClusterAdmin {
   }
 
   /**
-   * Applies a plan. `epoch`: the plan's. Errors: `conflict` if the cluster has changed since, or if the plan warns of a
-   * `quorum-loss` that is not accepted.
+   * Applies the plan of this `epoch`. Errors: `conflict` if the cluster has changed since, or a `quorum-loss` is not
+   * accepted.
    */
   async apply(epoch: number, options: ApplyOptions = {}): Promise<void> {
     const { signal, ...accepted } = options;
@@ -159,10 +150,7 @@ export abstract class ClusterAdmin {
     return this.calls.view<TokensView>('/v1/tokens', options, ['tokens']);
   }
 
-  /**
-   * Creates a token with these rights: `addToken('web', { read: ['products'], write: ['carts/eu/']
-   * })`. It cannot be read again. Errors: `conflict` if the name exists.
-   */
+  /** Creates a token, which cannot be read again. Errors: `conflict` if the name exists. */
   async addToken(name: string, rights: AskedRights, options: SignalOption = {}): Promise<NewToken> {
     const response = await this.calls.request('POST', '/v1/tokens', options, { name, ...definedFields(rights) });
     return documentOf<NewToken>(response, 'name', 'token');

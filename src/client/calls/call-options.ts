@@ -9,45 +9,39 @@ export interface ClientOptions {
   /** The timeout of calls without `timeoutMs`, including all attempts. Default 65 s: longer than any server takes. */
   readonly deadlineMs?: number | undefined;
   /**
-   * Ring-aware routing: learns which nodes own which keys, and sends each request to an owner directly, which saves a
-   * hop. For a process that sends many requests, and reaches all members at their addresses in `/v1/cluster`; not
-   * through a proxy, nor for a single request. With `local_quorum`, it asks owners in the zone of the first URL.
+   * Sends each request directly to an owner of its key. For a long-running process that reaches all members at their
+   * addresses in `/v1/cluster`, without a proxy. With `local_quorum`, it asks owners in the zone of the first URL.
    * Default false.
    *
-   * `checked`: first checks which members are reachable there, and belong to the cluster. All others are reached
-   * through the given nodes.
+   * `checked`: first checks each member's address, and uses the given nodes where that fails.
    */
   readonly ringAware?: boolean | 'checked' | undefined;
   /**
-   * By default, the gets, puts and deletes of one event-loop tick share requests, and each ends as it would have alone.
-   * False: each call has a request of its own, for proxies and mocks that look at paths.
+   * By default, the gets, puts and deletes of one event-loop tick share requests. False: each call has its own.
    *
-   * True: they form batches of up to 1000, with changes of sets and maps. Calls for one key, batched or not, then take
-   * effect in the order in which they were made, unless they commute, or an `update` has an async function. Additions
-   * and unbounded increments may also pass earlier reads. A waiting call fails unsent once no earlier call of its key
+   * True: they form batches of up to 1000, with changes of sets and maps. Calls for one key then keep their order, with
+   * a few exceptions (docs/reference/client-behaviour.md). A waiting call fails unsent once no earlier call of its key
    * has ended for its `timeoutMs`, or at `deadlineMs`.
    */
   readonly batch?: boolean | undefined;
   /**
-   * Hedged requests: a read that takes unusually long is also sent to a second node, a write goes to the first of two
-   * nodes that responds, and a node that is much slower than the others is asked last. Default true. False: the client
-   * leaves a node only if it fails or hangs.
+   * Also asks a second node if the first is slow, and then avoids the slow one. Default true. False: the client leaves
+   * a node only if it fails or hangs.
    */
   readonly hedge?: boolean | undefined;
   /**
-   * Retries a `put`, `delete` or `touch` whose outcome is unknown, at another node if its own has failed. Each put and
-   * delete gets an idempotency key, which is stored, and costs a read in `lww` buckets. Default false: only those with a
-   * condition or an `idempotencyKey` are retried.
+   * Retries a `put`, `delete` or `touch` whose outcome is unknown. Each put and delete gets an idempotency key, which
+   * costs a read in `lww` buckets. Default false: only those with a condition or an `idempotencyKey` are retried.
    */
   readonly retryWrites?: boolean | undefined;
-  /** Authenticates this program in a closed cluster. `quorate token add` prints it. */
+  /** For a secured cluster: what `quorate token add` prints. */
   readonly token?: string | undefined;
   /** The trusted certificate authorities, as PEM: what `quorate ca` prints. Default: those that Node trusts. */
   readonly ca?: string | Uint8Array | undefined;
 }
 
 export interface SignalOption {
-  /** Aborts the call: its error is `aborted`, and says of a write whether it may have been applied. */
+  /** Aborts the call with the error `aborted`. For a write, check its `outcome`. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -60,10 +54,7 @@ export interface ApplyOptions extends SignalOption {
 export interface CallOptions extends SignalOption {
   /** The server's timeout, 1..60 000. Default: the server's own. */
   readonly timeoutMs?: number | undefined;
-  /**
-   * False: only owners count (strict quorum). True: other nodes act as fallbacks for unreachable owners (sloppy
-   * quorum). Default: the bucket's property, then the cluster's setting, then false.
-   */
+  /** Whether fallbacks may replace unreachable owners. Default: the bucket's, then the cluster's, then false. */
   readonly sloppy?: boolean | undefined;
 }
 
@@ -77,9 +68,8 @@ export interface ReadOptions extends CallOptions, DegradeOptions {
 
 export interface DeleteOptions extends CallOptions, DegradeOptions {
   /**
-   * The write's parameter `r`: without a `context`, it replaces only what so many replicas have. With a number or `one`,
-   * the client adds no idempotency key, and does not retry. Writes ignore the option `r`, so that they can share their
-   * options with reads.
+   * The quorum of the read by which a write without a `context` finds what to replace. With a number or `one`, the
+   * client adds no idempotency key, and does not retry.
    */
   readonly writeR?: QuorumLevel | undefined;
   readonly w?: QuorumLevel | undefined;
@@ -91,22 +81,19 @@ export interface DeleteOptions extends CallOptions, DegradeOptions {
   readonly context?: string | undefined;
   /**
    * The `etag` of an earlier result, for compare-and-set: the write fails with `precondition-failed` if that value has
-   * been replaced. Only in linearizable buckets (`conflict: linearizable`).
+   * been replaced. Only in linearizable buckets.
    */
   readonly ifMatch?: string | undefined;
-  /** An idempotency key for this write, at most 64 bytes: a retry with the same key is not applied twice. */
+  /** At most 64 bytes. A retry with the same key is not applied twice. */
   readonly idempotencyKey?: string | undefined;
 }
 
 export interface PutOptions extends DeleteOptions {
-  /**
-   * Fails with `precondition-failed` if there is a value. Only in linearizable buckets (`conflict: linearizable`); see
-   * `create`.
-   */
+  /** Fails with `precondition-failed` if there is a value. Only in linearizable buckets. */
   readonly ifAbsent?: boolean | undefined;
   /** Default `application/json` for `{ json }`, otherwise `application/octet-stream`. */
   readonly contentType?: string | undefined;
-  /** Names are stored in lower case, so a name with a capital letter is rejected. */
+  /** Names must be in lower case. */
   readonly meta?: Readonly<Record<string, string>> | undefined;
   /** Time to live: `30s`, `15m`, `12h`, `30d`. Default: the bucket's. Without that, a counter, set or map keeps its expiry. */
   readonly ttl?: string | undefined;
@@ -120,7 +107,7 @@ export interface PutOptions extends DeleteOptions {
 export interface KeepTtlOption {
   /**
    * An existing value keeps its expiry: `ttl` and `expires` apply only to a new one. Only for counters in linearizable
-   * buckets (`conflict: linearizable`). Default false: each increment sets the expiry.
+   * buckets. Default false: each increment sets the expiry.
    */
   readonly keepTtl?: boolean | undefined;
 }
@@ -141,17 +128,17 @@ export function expiryIn(options: Pick<PutOptions, 'expires'>): string | undefin
   return expires.toISOString();
 }
 
-/** The options of `touch`. Without `ttl` and `expires`, the bucket's `ttl` applies. */
+/** Without `ttl` and `expires`, the bucket's `ttl` applies. */
 export interface TouchOptions
   extends Omit<DeleteOptions, 'context' | 'idempotencyKey' | 'writeR'>,
     Pick<PutOptions, 'ttl'> {
   /** Instead of `ttl`: a `Date`, a time as text, or `never`. */
   readonly expires?: Date | string | undefined;
-  /** The quorum of the read that finds the values, in buckets that are not linearizable. */
+  /** The quorum of its read, in ordinary buckets. */
   readonly r?: QuorumLevel | undefined;
 }
 
-/** The options of `patch` and `merge`. Without `ttl` and `expires`, the value keeps its expiry. */
+/** Without `ttl` and `expires`, the value keeps its expiry. */
 export interface PatchOptions
   extends Omit<PutOptions, 'contentType' | 'meta' | 'ifAbsent' | 'writeR' | 'degrade' | 'onDegraded'> {}
 
@@ -165,10 +152,7 @@ export interface UpdateOptions
    * bucket's `ttl` applies. If it has none, the update of a value that expires fails.
    */
   readonly keep?: boolean | undefined;
-  /**
-   * How often the function is called at most, while other clients keep writing to the key. Default: 10, and in a
-   * linearizable bucket as many more as begin within 30 s.
-   */
+  /** The maximum number of attempts. Default: 10, and in a linearizable bucket as many more as begin within 30 s. */
   readonly attempts?: number | undefined;
 }
 
@@ -193,18 +177,15 @@ export interface KeysOptions extends Pick<CallOptions, 'timeoutMs' | 'signal'> {
   /** The same keys, from the highest to the lowest. `start` is still the lower bound. */
   readonly reverse?: boolean | undefined;
   /**
-   * How many owners of each partition must respond. Default: a majority in a linearizable bucket. Elsewhere the bucket's
-   * `r`. Only in a bucket with `sloppy: true` is one enough if fewer respond.
+   * How many owners of each partition must respond. Default: the bucket's `r`, or a majority if it is linearizable.
+   * With the bucket's `sloppy`, one can be enough.
    */
   readonly r?: CountLevel | undefined;
-  /**
-   * Continue although keys of some partitions may be missing, because too few of their owners respond. Default: an
-   * error, `incomplete`.
-   */
+  /** Continues although keys may be missing, instead of throwing `incomplete`. */
   readonly partial?: boolean | undefined;
 }
 
-/** The options of one page, which reports whether keys are missing. */
+/** The options of one page. */
 export interface ListOptions extends Omit<KeysOptions, 'partial'> {
   /** 1..1000, default 1000. */
   readonly limit?: number | undefined;

@@ -5,9 +5,8 @@ import type { AnswerFacts, ReadResult } from '../values/results.ts';
 
 export interface DegradeOptions {
   /**
-   * If no known node can reach the call's quorum, one replica is enough. The call then has only the promises of `r: 1`
-   * or `w: 1`. It has no effect in a linearizable bucket, and is refused beside `pr`, `pw`, `all` and `each_quorum`.
-   * Default false.
+   * If no known node can reach the call's quorum, settles for `r: 1` or `w: 1`. It has no effect in a linearizable
+   * bucket, and is refused beside `pr`, `pw`, `all` and `each_quorum`. Default false.
    */
   readonly degrade?: boolean | undefined;
   /** Called before the call returns, if it was degraded. What it throws becomes a warning of the process. */

@@ -57,10 +57,7 @@ type VersionOptions = Pick<
   'context' | 'ifMatch' | 'ifAbsent' | 'idempotencyKey' | 'contentType' | 'meta' | 'ttl' | 'expires' | 'writeR'
 >;
 
-/**
- * The result of an item: that of `get`, the acknowledgement of a write, or the error that a single call would have
- * thrown.
- */
+/** What a single call would have returned or thrown. */
 export type BatchResult = ReadResult | WrittenResult | FailedResult;
 
 export interface FailedResult {
@@ -70,8 +67,7 @@ export interface FailedResult {
 
 /**
  * Returns the results of a batch if no item has failed. Otherwise throws a {@link ClientError} with the code of the
- * first failure, which is its `cause`. Its message counts the items that were written, and its `outcome` is that of the
- * whole batch: `unknown` if any write was, or may have been, applied.
+ * first failure, which is its `cause`. Its `outcome` is `unknown` if any write of the batch may have been applied.
  */
 export function throwIfFailed(results: readonly BatchResult[]): readonly (ReadResult | WrittenResult)[] {
   const errors = results.flatMap((result) => (result.kind === 'failed' ? [result.error] : []));

@@ -170,8 +170,8 @@ export type FeedEvent =
   /** The snapshot is complete: these are all keys of the part. */
   | { readonly kind: 'complete'; readonly part: number; readonly keys: ReadonlySet<string> }
   /**
-   * You have everything up to here: a later feed can continue `since` this cursor. Comes at least every 10 s. `loaded`
-   * is that of the present connection: prefer {@link ChangeFeed.loaded}.
+   * You have everything up to here: a later feed can continue `since` this cursor. Comes at least every 10 s. Prefer
+   * {@link ChangeFeed.loaded} to this connection's `loaded`.
    */
   | { readonly kind: 'cursor'; readonly cursor: string; readonly loaded?: boolean }
   /** The connection broke, and changes are delayed until the next event. The feed reconnects by itself. */

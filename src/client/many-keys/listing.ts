@@ -9,7 +9,7 @@ import { badResponse, fieldsOf, jsonOf, type NodeResponse } from '../requests/re
 import { type Sibling, siblingsOf } from '../values/results.ts';
 import { decodedBody } from './decoded-body.ts';
 
-/** Some keys of a bucket, in byte order of their UTF-8, or with `reverse` in the opposite order. */
+/** One page of a listing. */
 export interface ListPage {
   readonly keys: readonly string[];
   /** The keys with their values. Empty without the option `values`. */
@@ -26,7 +26,7 @@ export interface ListPage {
 
 export interface ListedEntry {
   readonly key: string;
-  /** The causal context of `siblings`: a write with it replaces exactly these values. */
+  /** The causal context of `siblings`. */
   readonly context: string;
   /** The version of the value, for `ifMatch`. Only in linearizable buckets. */
   readonly etag?: string;

@@ -5,15 +5,13 @@ import { FeedLoading } from './feed-loading.ts';
 /** The events of a bucket, for `for await`. */
 export interface ChangeFeed extends AsyncGenerator<FeedEvent, void> {
   /**
-   * Resolves when the feed's start is fixed: later writes are delivered, whenever the iteration begins. Also resolves
-   * if the feed is ended first. Rejects if no cursor could be fetched: the feed then starts when it is iterated. A
-   * program need not await or catch it.
+   * Resolves once all later writes will be delivered, or the feed has ended. Rejects if no cursor could be fetched: the
+   * feed then starts when it is iterated. You need not catch it.
    */
   readonly ready: Promise<void>;
   /**
-   * Resolves once the loop has handled every key that existed, or from a cursor every change that it had missed. So
-   * await it beside the loop, not before. Rejects with the loop's error, or with `aborted` if the feed is ended first.
-   * A program need not await or catch it.
+   * Resolves once the loop has handled every key that existed, or from a cursor every change that it had missed. Await
+   * it beside the loop. Rejects with the loop's error, or with `aborted` if the feed ends first. You need not catch it.
    */
   readonly loaded: Promise<void>;
 }

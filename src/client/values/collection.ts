@@ -20,8 +20,7 @@ export interface Piece {
   /**
    * As the JSON of a whole collection: an array for a list or set, and an object for a hash or sorted set.
    *
-   * JavaScript moves names such as `"17"` to the front of an object, so numeric members of a sorted set lose their order
-   * within a piece. Sort by score again: `Object.entries(members).sort(([, a], [, b]) => a - b)`.
+   * JavaScript moves names such as `"17"` to the front of an object, so sort a sorted set's members by score again.
    */
   readonly members: unknown;
 }
@@ -49,8 +48,8 @@ export class Collection {
   ) {}
 
   /**
-   * Yields one version of the collection, as fast as the program takes it; nothing if the key has no value. If it
-   * throws after the first piece, read again from the start. Errors: `wrong-type` for any other value.
+   * Yields one version of the collection; nothing if the key has no value. If it throws after the first piece, read
+   * again from the start. Errors: `wrong-type` for any other value.
    */
   async *pieces(options: Pick<ReadOptions, 'r' | 'signal'> = {}): AsyncGenerator<ReadPiece, void> {
     checkCall(options, 'read');

@@ -11,7 +11,7 @@ import { encodeValue } from './stored-value.ts';
 export interface OperationOptions extends Omit<PutOptions, 'context' | 'contentType' | 'meta'> {}
 
 export interface IncrementOptions extends OperationOptions, KeepTtlOption {
-  /** The lowest sum that is accepted. Only in linearizable buckets (`conflict: linearizable`). */
+  /** The lowest sum that is accepted. Only in linearizable buckets. */
   readonly min?: number | undefined;
   /** The highest, likewise. */
   readonly max?: number | undefined;
@@ -24,7 +24,7 @@ export interface MergedKey {
   get(options?: MergedReadOptions): Promise<ReadResult>;
   /**
    * Retried while its outcome is unknown, and applied once. `context`: what removals are to cover; default: everything
-   * present. Only with `returnsValue` the result has the value, as the coordinator of the operation has it.
+   * present. `returnsValue`: the result has the coordinator's value.
    */
   operate(
     operation: object,
@@ -115,10 +115,7 @@ export class TextSet extends CrdtHandle {
     if (add.length > 0) await this.observed.change(add, () => this.key.operate({ add }, options));
   }
 
-  /**
-   * Removes elements. If the latest `get` of this object has returned them all, those that others have added again
-   * since stay.
-   */
+  /** Removes elements. If this object's latest `get` has returned them all, later additions stay. */
   async remove(members: string | Iterable<string>, options: OperationOptions = {}): Promise<void> {
     const remove = listOf(members);
     const context = this.observed.contextFor(remove, options);
@@ -185,10 +182,7 @@ export class FieldMap<Fields extends object = Record<string, unknown>> extends C
     await this.observed.change(changed, () => this.key.operate({ update: fields }, { ...options, context }));
   }
 
-  /**
-   * Removes fields. If the latest `get` of this object has returned them all, what others have written to them since
-   * stays.
-   */
+  /** Removes fields. If this object's latest `get` has returned them all, later writes stay. */
   async remove(
     fields: (keyof Fields & string) | Iterable<keyof Fields & string>,
     options: OperationOptions = {},

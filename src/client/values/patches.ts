@@ -26,8 +26,8 @@ export type MergePatch<Document> = Document extends readonly unknown[]
     : Document;
 
 /**
- * The new value. The kind `written` has none: the patch was retried, and the key has changed again since its first
- * attempt was applied. `etag` and `fence` are those of this patch in both cases.
+ * The new value. The kind `written` has none: the key has changed between the patch and its retry. `etag` and `fence`
+ * are always those of this patch.
  */
 export type PatchResult = (ValueResult | WrittenResult) & { readonly etag: string; readonly fence: number };
 

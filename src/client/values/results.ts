@@ -35,10 +35,7 @@ export interface WriteResult {
    * linearizable bucket, it is the condition that the key is unchanged. Elsewhere, that of a touch is empty.
    */
   readonly context: string;
-  /**
-   * The version of the value: a write with it as `ifMatch` replaces only that one (compare-and-set), in linearizable
-   * buckets.
-   */
+  /** The version of the value, for `ifMatch`. */
   readonly etag?: string;
   /** Fencing token, in linearizable buckets: a number that grows with each write to the key. */
   readonly fence?: number;
@@ -102,10 +99,7 @@ export interface SiblingsResult extends WriteResult {
   readonly siblings: readonly Sibling[];
 }
 
-/**
- * The key has no value, as far as the quorum has seen. A write with this context replaces nothing that the quorum has
- * not seen.
- */
+/** The key has no value, as far as the quorum has seen. */
 export interface MissingResult extends WriteResult {
   readonly kind: 'missing';
 }

@@ -5,10 +5,7 @@ import { messageOf } from '../../platform/contracts/errors.ts';
 import { badArgument, type ClientError } from '../client-error.ts';
 import { hasPrivateState } from './private-state.ts';
 
-/**
- * Text is stored as UTF-8, a number or boolean as its text, bytes as they are, and the content of `json` as a JSON
- * document.
- */
+/** Text is stored as UTF-8, and a number or boolean as its text. */
 export type StoredValue =
   | string
   | number

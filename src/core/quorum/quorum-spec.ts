@@ -4,8 +4,8 @@
  */
 
 /**
- * Consistency level: how many replicas must reply. `quorum` is a majority of the owners; `local_quorum` of those in the
- * zone of the receiving node, or of all if it has none; `each_quorum` of those in every zone.
+ * How many replicas must reply. `quorum` is a majority of the owners; `local_quorum` of those in the zone of the
+ * receiving node, or of all if it has none; `each_quorum` of those in every zone.
  */
 export type QuorumLevel = CountLevel | ZoneLevel;
 export type CountLevel = number | 'one' | 'quorum' | 'all';

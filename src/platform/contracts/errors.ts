@@ -62,7 +62,7 @@ export interface PeerError {
   readonly subcode?: Subcode | undefined;
 }
 
-/** The outcome of a write that was not acknowledged: certainly not applied, or unknown. It is never rolled back. */
+/** The outcome of a failed write, which is never rolled back. */
 export type WriteOutcome = 'not_applied' | 'unknown';
 
 /**

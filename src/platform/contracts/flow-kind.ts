@@ -1,2 +1,2 @@
-/** A kind of work, as operators see it. Each bucket has a queue for each kind, which is called a *flow*. */
+/** Each bucket has a queue, or *flow*, for each kind of work. */
 export type FlowKind = 'keys' | 'large-values' | 'listings' | 'batches' | 'snapshots';

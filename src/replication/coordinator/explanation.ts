@@ -1,8 +1,8 @@
 import type { Epoch, NodeId } from '../../core/ids.ts';
 
 /**
- * `owner`: asked from the beginning; `hedge`: asked because the others were slow; `replacement`: asked in place of one
- * that failed; `fallback`: asked for the hints that it keeps for an unreachable owner.
+ * `owner`: from the beginning; `hedge`: because others were slow; `replacement`: because one failed; `fallback`: for
+ * its hints.
  */
 export type AskedAs = 'owner' | 'hedge' | 'replacement' | 'fallback';
 

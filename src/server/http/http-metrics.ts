@@ -76,11 +76,11 @@ export class HttpMetrics {
     );
     counter(
       'requests_without_token',
-      'Requests without a token, served only because `quorate close` has not secured the cluster yet.',
+      'Requests served without a token, before `quorate close`.',
       () => now().withoutToken,
     );
     new RequestSeconds(registry, this.latencies);
-    gauge('requests_in_flight', 'Requests being served at the moment.', 'inFlight');
+    gauge('requests_in_flight', 'Requests being served.', 'inFlight');
     gauge(
       'requests_limit',
       'Most requests that are served concurrently: limits.requests, or fewer during an overload.',

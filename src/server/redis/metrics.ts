@@ -25,13 +25,13 @@ export class RedisMetrics {
     liveGauge(
       registry,
       'quorate_redis_subscriptions',
-      'Channels and patterns that the clients of this node have subscribed to, counted for each client.',
+      'Subscriptions of Redis clients to channels and patterns.',
       () => subscriptions.count,
     );
     liveCounter(
       registry,
       'quorate_redis_messages_total',
-      'Pub/sub messages, by outcome: delivered to a subscriber of this node, or dropped on their way to a node that was unreachable or too slow.',
+      'Pub/sub messages, by outcome: delivered to a local subscriber, or dropped for an unreachable or slow node.',
       ['outcome'],
       () => [
         [{ outcome: 'delivered' }, subscriptions.delivered],
@@ -42,7 +42,7 @@ export class RedisMetrics {
     liveCounter(
       registry,
       'quorate_redis_commands_total',
-      'Commands of Redis clients by name. Those that are not known are called other.',
+      'Redis commands by name; unknown ones count as other.',
       ['command'],
       () => Array.from(this.commands, ([command, count]) => [{ command }, count]),
     );
