@@ -10,13 +10,12 @@ import { useSteadyRows } from './steady-rows.ts';
 import { type Inputs, shownFields, type Typed } from './use-inputs.ts';
 import type { Operations } from './use-operations.ts';
 import {
-  holds,
+  holdsOneOf,
   isBrokenJson,
   isJson,
   isKeptAsText,
   type Operation,
   readingsOfField,
-  showsText,
   textOfField,
   typeOfField,
 } from './value-text.ts';
@@ -191,16 +190,18 @@ function Register({ field, made, operations: { isBusy, assign }, inputs }: Requi
   const keep = (typed: Typed | undefined): void => inputs.set(slot, typed);
   const current = textOfField(made.assign);
   const typed = inputs.get(slot);
-  const { text = current, from = current } = typed ?? {};
+  const { text = current, from = current, sent } = typed ?? {};
   const { kept, converted } = readingsOfField(text, made.assign);
   // The user's own write is no conflict, whether it is under way or its response was lost.
-  const isLate = from !== current && !isBusy && !showsText(made, text);
+  const isLate = from !== current && sent !== current && !isBusy;
   const isChanged = typed !== undefined && !isLate;
   const save = (value: unknown): void => {
     const stored = textOfField(value);
     const check = (found: Operation): void => {
-      if (!holds(found, inputs.get(slot)?.from ?? from) && !holds(found, stored))
+      const present = inputs.get(slot);
+      if (!holdsOneOf(found, present === undefined ? [from, stored] : [present.from, present.sent]))
         throw new Error('Somebody else has changed this field meanwhile. Nothing was written: look at both values.');
+      if (present !== undefined) keep({ ...present, from: textOfField(found.assign), sent: stored });
     };
     assign(field, value, check, () => {
       const since = inputs.get(slot);
@@ -209,7 +210,7 @@ function Register({ field, made, operations: { isBusy, assign }, inputs }: Requi
   };
   const type = (next: string): void => {
     const changed = withLineEnds(next, text);
-    if (isLate || isBusy) keep({ text: changed, from });
+    if (isLate || isBusy) keep({ ...typed, text: changed, from });
     else keep(changed === current ? undefined : { text: changed, from: current });
   };
   return (

@@ -1,5 +1,5 @@
 import type { ComponentChildren, VNode } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import type { KeyPlacement } from '../../admin/api.ts';
 import { formatList } from '../../core/lists.ts';
 import { sentence } from '../api.ts';
@@ -13,15 +13,15 @@ import { usePoll } from '../use-poll.ts';
 import type { AttemptRecord } from './attempts.ts';
 import { CrdtValue, DATA_TYPES, isDataType } from './crdt-value.tsx';
 import { Deletion } from './deletion.tsx';
-import { type Draft, draftOf, type Edited, EMPTY, editedFrom, isHeldBy, notesOf, storedFrom } from './draft.ts';
+import { type Draft, draftOf, type Edited, EMPTY, editedFrom, notesOf } from './draft.ts';
 import { type Address, exists, isSameValue, lacksQuorum, type Seen, useKey } from './key-client.ts';
 import { deleteKey } from './key-writer.ts';
 import { Leftovers } from './leftovers.tsx';
 import { Merge } from './merge.tsx';
 import { StaleReadNotice, useStaleRead } from './stale-read.tsx';
-import { useEdit, type Work } from './use-edit.ts';
+import { isStored, useEdit } from './use-edit.ts';
 import { strandedInputs, useInputs } from './use-inputs.ts';
-import { useOperations } from './use-operations.ts';
+import { type Operations, useOperations } from './use-operations.ts';
 import { ValueForm } from './value-form.tsx';
 import type { Version } from './value-text.ts';
 import { Download, ValueView } from './value-view.tsx';
@@ -58,7 +58,7 @@ export function KeyPanel({ address, changed }: KeyPanelProps): VNode {
     if (only !== undefined) setKind(only.type ?? 'value');
   }, [only]);
   const isOffered = seen !== undefined && !exists(seen) && isWritable;
-  const type = work === undefined ? (only?.type ?? (isOffered && isDataType(kind) ? kind : undefined)) : undefined;
+  const type = isOffered && isDataType(kind) ? kind : work === undefined ? only?.type : undefined;
   const remove = async (asked: Seen | undefined, record: AttemptRecord): Promise<Seen | undefined> => {
     const found = await deleteKey(address, asked, record);
     if (found === undefined) {
@@ -68,12 +68,10 @@ export function KeyPanel({ address, changed }: KeyPanelProps): VNode {
     await reread();
     return found;
   };
-  /** The value that was typed before a data type was chosen. It is no edit of that data type. */
-  const setAside = useRef<Work | undefined>(undefined);
-  const choose = (next: string): void => {
-    if (type === undefined) setAside.current = work;
-    keep(next === 'value' ? setAside.current : undefined);
-    setKind(next);
+  /** A value that was typed for a new key is kept until the user creates a data type in its place. */
+  const submit: Operations['submit'] = (...step) => {
+    end();
+    operations.submit(...step);
   };
   const body = (): ComponentChildren => {
     if (seen === undefined) return null;
@@ -101,7 +99,7 @@ export function KeyPanel({ address, changed }: KeyPanelProps): VNode {
     if (work !== undefined && (versions.length > 0 || isLate))
       return (
         <>
-          {isLate && !isHeldBy(seen.versions, storedFrom(work.draft)) && (
+          {isLate && !isStored(work, seen) && (
             <p class="trouble">Somebody else has changed it meanwhile. Save to see both values.</p>
           )}
           <ValueForm draft={work.draft} edit={edit} verb="Save" write={write} cancel={end} />
@@ -115,7 +113,7 @@ export function KeyPanel({ address, changed }: KeyPanelProps): VNode {
           {only === undefined && <p>{isStale ? 'That node has no value for this key.' : 'This key does not exist.'}</p>}
           {isOffered && (
             <div class="row">
-              <Select label="Create a" value={type ?? 'value'} options={['value', ...DATA_TYPES]} onChoose={choose} />
+              <Select label="Create a" value={type ?? 'value'} options={['value', ...DATA_TYPES]} onChoose={setKind} />
             </div>
           )}
           {isOffered && type === undefined && (
@@ -123,7 +121,7 @@ export function KeyPanel({ address, changed }: KeyPanelProps): VNode {
           )}
           {type !== undefined && (
             <fieldset key={type} disabled={!isWritable}>
-              <CrdtValue type={type} made={made} operations={operations} inputs={inputs} />
+              <CrdtValue type={type} made={made} operations={{ ...operations, submit }} inputs={inputs} />
             </fieldset>
           )}
         </>

@@ -18,7 +18,7 @@ const QUORUM = '?r=quorum';
 export interface Replacement {
   readonly seen: Seen;
   readonly draft: Draft;
-  /** The draft of an unconfirmed write. If the key holds it, that is the user's own change. */
+  /** The draft of an unconfirmed write. If the key holds it, that may be the user's own change. */
   readonly sent: Draft | undefined;
 }
 
@@ -33,10 +33,13 @@ export async function replaceValue(
     const fields = fieldsOf(withPresentExpiry(draft, seen.versions, replaced.versions));
     return writeIf(address, { op: 'put', ...fields, ...conditionOf(replaced) }, record);
   };
-  if (isSameValue(current, seen) || [draft, sent].some((own) => own && isHeldBy(current.versions, own)))
+  // It is not enough that the key holds the draft: two increments of one number look alike.
+  if (isSameValue(current, seen) || [seen, current].every(({ versions }) => isHeldBy(versions, draft)))
     return put(current);
-  // With its outdated ETag, a retry stores nothing, but succeeds if the first attempt has. A context would store it.
   const attempt = record.get();
+  // Only the receipt tells whose write that is. Without one, a retry of the first state fails, or becomes a sibling.
+  if (sent !== undefined && isHeldBy(current.versions, sent)) return put(attempt === undefined ? current : seen);
+  // With its outdated ETag, a retry stores nothing, but succeeds if the first attempt has. A context would store it.
   return attempt !== undefined && !isForgotten(attempt) && current.context === undefined ? put(seen) : current;
 }
 

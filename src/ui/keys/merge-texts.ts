@@ -1,7 +1,8 @@
 /**
  * Three-way merge of JSON and of lists in plain text. What only one side has changed since the base is taken from that
  * side, including removals. Without a base, nothing counts as removed. Nor does it if a side may not descend from
- * the base: what looks like its change may be an older state, so each such place is a clash.
+ * the base: what looks like its change may be an older state, so each such place is a clash. So is a number or an item
+ * that both sides have changed alike: the merge has that change once, and both may be meant to count.
  */
 
 import { positionsIn } from '../text-diff.ts';
@@ -16,15 +17,31 @@ export interface MergedText {
 interface Merging {
   /** Whether all sides are known to descend from the base. */
   readonly isAncestor: boolean;
+  readonly hasBase: boolean;
   readonly clashes: Set<string>;
 }
 
 /** `texts`: the oldest first. Undefined if they are neither lists nor objects. */
 export function mergeTexts(texts: readonly string[], base?: string, isAncestor = true): MergedText | undefined {
-  const merging = { isAncestor, clashes: new Set<string>() };
+  const merging = { isAncestor, hasBase: base !== undefined, clashes: new Set<string>() };
   const text = texts.every(isDocument) ? mergeDocuments(texts, base, merging) : mergePlain(texts, base, merging);
   return text === undefined ? undefined : { text, clashes: [...merging.clashes] };
 }
+
+/** As {@link mergeTexts}, for JSON arrays of strings whose order means nothing. */
+export function mergeSets(texts: readonly string[], base?: string, isAncestor = true): MergedText {
+  const membersOf = (text = '[]'): ReadonlySet<string> => new Set(JSON.parse(text));
+  const [before, sides] = [membersOf(base), texts.map(membersOf)];
+  const all = [...new Set(sides.flatMap((side) => [...side]))];
+  const kept = all.filter((member) => !before.has(member) || sides.every((side) => side.has(member)));
+  return {
+    text: JSON.stringify(isAncestor ? kept : all),
+    clashes: isAncestor || kept.length === all.length ? [] : [''],
+  };
+}
+
+/** Redis hashes have their numbers in quotes. */
+const isNumeric = (json: string): boolean => /^"?-?\d[\d.e+-]*"?$/i.test(json);
 
 const kindOf = (json: string): string => json.trim().charAt(0);
 
@@ -60,7 +77,11 @@ interface Sides<T> {
 /** Undefined stands for a missing field. At a clash the newer side wins, but a change wins over a removal. */
 function mergeJson(sides: Sides<string | undefined>, path: readonly string[], merging: Merging): string | undefined {
   const { base, older, newer } = sides;
-  if (older === newer) return newer;
+  if (older === newer) {
+    if (newer === undefined || newer === base || !merging.hasBase) return newer;
+    if (isNumeric(newer)) merging.clashes.add(path.join('.'));
+    if (!isDocument(newer)) return newer;
+  }
   const changed = newer === base ? older : newer;
   if ((older === base || newer === base) && (merging.isAncestor || base === undefined)) return changed;
   if (older === undefined || newer === undefined || kindOf(older) !== kindOf(newer) || !isDocument(newer)) {
@@ -89,14 +110,26 @@ function mergeJson(sides: Sides<string | undefined>, path: readonly string[], me
 function mergeItems(
   sides: Sides<readonly string[]>,
   path: string,
-  { isAncestor, clashes }: Merging,
+  { isAncestor, hasBase, clashes }: Merging,
 ): readonly string[] {
   const clash = (): unknown => clashes.add(path);
   const merged = mergeLists(sides, clash);
+  if (hasBase && hasDoubtfulCount(sides, merged)) clash();
   if (isAncestor) return merged;
   const all = union(sides.older, sides.newer);
   if (all.length !== merged.length) clash();
   return all;
+}
+
+/** Whether both sides have added an item, or the merge lacks a change of its number, as when one side has moved it. */
+function hasDoubtfulCount({ base, older, newer }: Sides<readonly string[]>, merged: readonly string[]): boolean {
+  const counts = [base, older, newer, merged].map((items) =>
+    items.reduce((all, item) => all.set(item, (all.get(item) ?? 0) + 1), new Map<string, number>()),
+  );
+  return [...new Set([...older, ...newer])].some((item) => {
+    const [before = 0, some = 0, others = 0, after = 0] = counts.map((all) => all.get(item));
+    return Math.min(some, others) > before || after !== Math.max(0, some + others - before);
+  });
 }
 
 /**

@@ -7,10 +7,11 @@ import {
   editedFrom,
   haveSameBytes,
   haveSameContent,
+  isHeldBy,
   notesOf,
   storedFrom,
 } from './draft.ts';
-import { blankFor, mergeOffer } from './offers.ts';
+import { blankFor, disputedNotes, mergeOffers } from './offers.ts';
 import type { Work } from './use-edit.ts';
 import { ValueForm, type ValueFormProps } from './value-form.tsx';
 import type { Version } from './value-text.ts';
@@ -34,12 +35,17 @@ export function Merge({ name, versions, work, base, isWritable, edit, write, can
   const own = conflict === undefined ? [] : [conflict.mine];
   const sides = [...byAge.map(draftOf), ...own];
   const shown = [...versions.map(draftOf), ...own];
+  const sent = conflict?.sent ?? [];
   // The writer of a sibling may have read the key long before the user did, or never.
-  const offer = mergeOffer(sides, base, versions.length <= 1 && !conflict?.isRevised);
+  const isAncestor = versions.length <= 1;
+  const offers = mergeOffers(sides, base, isAncestor, sent);
+  const clashes = [...new Set(offers.flatMap((offer) => offer.clashes))];
+  const blank = blankFor(sides, base, isAncestor);
+  const disputed = disputedNotes(sides);
   /** An expiry that the user has typed applies to whichever value is taken. */
   const take = (next: Edited): void => {
-    const offered = [...sides, offer?.draft, blankFor(sides, base)];
-    const isWritten = draft !== undefined && !offered.some((one) => one && haveSameBytes(one, storedFrom(draft)));
+    const offered = [...sides, ...offers.map((offer) => offer.draft), blank];
+    const isWritten = draft !== undefined && !offered.some((one) => haveSameBytes(one, storedFrom(draft)));
     edit({ ...next, ttl: draft?.ttl ?? '' }, isWritten ? draft : undefined);
   };
   const heading = (version: Version | undefined, i: number): VNode =>
@@ -58,8 +64,9 @@ export function Merge({ name, versions, work, base, isWritable, edit, write, can
       <p>
         {conflict === undefined
           ? `${count(versions.length, 'client')} wrote concurrently. All values are kept until one replaces them.`
-          : `Somebody else has changed this key since you read it. ${conflict.isUnsure ? UNSURE : 'Nothing was written yet.'}`}
-        {sides.length > 1 && ' Differences between the values are marked.'}
+          : `Somebody else has changed this key since you read it. ${sent.length > 0 ? UNSURE : 'Nothing was written yet.'}`}
+        {sides.length > 1 &&
+          ` ${sides.every((side) => isHeldBy(versions, side)) ? ALIKE : 'Differences between the values are marked.'}`}
       </p>
       <div class="siblings">
         {versions.length === 0 && (
@@ -97,31 +104,33 @@ export function Merge({ name, versions, work, base, isWritable, edit, write, can
                 Newest
               </button>
             )}
-            {offer !== undefined && (
-              <button type="button" onClick={() => take(editedFrom(offer.draft))}>
+            {offers.map((offer) => (
+              <button key={offer.name} type="button" onClick={() => take(editedFrom(offer.draft))}>
                 {offer.name}
               </button>
-            )}
+            ))}
             {left !== undefined && draft !== undefined && !haveSameContent(left, draft) && (
               <button type="button" onClick={() => take(left)}>
                 What you had written
               </button>
             )}
           </div>
-          {offer !== undefined && offer.clashes.length > 0 && (
+          {clashes.length > 0 && (
             <p class="trouble">
-              The values contradict each other. Check these in the result:{' '}
-              {offer.clashes
+              The values contradict each other, or have a change in common that may be meant twice. Check these in the
+              result:{' '}
+              {clashes
                 .slice(0, CLASHES_SHOWN)
                 .map((path) => (path === '' ? 'the list’s items' : path))
                 .join(', ')}
-              {offer.clashes.length > CLASHES_SHOWN && ', and more'}.
+              {clashes.length > CLASHES_SHOWN && ', and more'}.
             </p>
           )}
+          {disputed.length > 0 && <p class="trouble">These notes differ: {disputed.join(', ')}.</p>}
           {draft === undefined && <p class="soft">Nothing is chosen yet: take a value, or write one.</p>}
           {draft !== undefined && notesOf(draft).length > 0 && <p class="soft">Notes: {notesOf(draft).join(', ')}</p>}
           <ValueForm
-            draft={draft ?? blankFor(sides, base)}
+            draft={draft ?? blank}
             edit={edit}
             verb="Replace them"
             isReady={draft !== undefined}
@@ -136,6 +145,7 @@ export function Merge({ name, versions, work, base, isWritable, edit, write, can
 }
 
 const UNSURE = 'Your unconfirmed write may have come first, so their value may already contain your change.';
+const ALIKE = 'Each side has made the same change. If all should count, as increments do, write their total.';
 const CLASHES_SHOWN = 20;
 
 /** What a value has besides its bytes. */

@@ -7,6 +7,7 @@ interface CollectionForm {
   readonly fits: (json: unknown) => boolean;
 }
 
+const SET_TYPE = 'application/vnd.quorate.set+json';
 export const HASH_TYPE = 'application/vnd.quorate.hash+json';
 /** The member of a hash that has the expiry times of its fields. */
 export const EXPIRIES = '\0expires';
@@ -37,7 +38,7 @@ const STRINGS: CollectionForm = {
 
 const FORMS = new Map<string, CollectionForm>([
   ['application/vnd.quorate.list+json', STRINGS],
-  ['application/vnd.quorate.set+json', STRINGS],
+  [SET_TYPE, STRINGS],
   [
     HASH_TYPE,
     { expected: 'an object with a string in quotes for each field, and expiries only for these', fits: isHash },
@@ -49,6 +50,9 @@ const FORMS = new Map<string, CollectionForm>([
 ]);
 
 export const isCollection = (contentType: string): boolean => FORMS.has(contentType.trim());
+
+export const isSet = (contentType: string, text = ''): boolean =>
+  contentType.trim() === SET_TYPE && collectionProblem(contentType, text) === undefined;
 
 /** Why the text is not the collection that its content type names. Undefined if it is, and for other content types. */
 export function collectionProblem(contentType: string, text = ''): string | undefined {

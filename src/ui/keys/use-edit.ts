@@ -2,7 +2,7 @@
 
 import { useState } from 'preact/hooks';
 import { useUnsaved } from '../unsaved.ts';
-import type { Attempt, AttemptRecord } from './attempts.ts';
+import { type Attempt, type AttemptRecord, Forgotten } from './attempts.ts';
 import {
   type Draft,
   draftOf,
@@ -26,6 +26,8 @@ export interface Work {
   /** What the user had written before taking one of several values. */
   readonly left?: Edited | undefined;
   readonly unconfirmed?: { readonly draft: Draft; readonly attempt: Attempt } | undefined;
+  /** Further drafts that may have been stored, but whose writes are no longer repeated. */
+  readonly earlier?: readonly Draft[] | undefined;
 }
 
 /** The user's change of a value. */
@@ -37,10 +39,8 @@ interface Change {
 
 /** A change that was not written, because others had changed the key first. */
 export interface Conflict extends Change {
-  /** Whether an earlier attempt may have been applied before theirs. */
-  readonly isUnsure: boolean;
-  /** Whether that attempt had other content, so that theirs may descend from it and not from the base. */
-  readonly isRevised: boolean;
+  /** The drafts of unconfirmed writes, the oldest first. Theirs may descend from one of these, and not from the base. */
+  readonly sent?: readonly Draft[];
 }
 
 export interface Edit {
@@ -57,18 +57,25 @@ export function useEdit(address: Address, latest: Seen | undefined): Edit {
   // A write of another client at the same moment becomes a sibling of this change.
   const [saved, setSaved] = useState<Change | undefined>(undefined);
   const save = async (work: Work, draft: Draft): Promise<boolean> => {
-    const { seen, unconfirmed } = work;
+    const { seen, unconfirmed, earlier = [] } = work;
     const isRepeated = unconfirmed && haveSameContent(unconfirmed.draft, draft) && unconfirmed.draft.ttl === draft.ttl;
     const record: AttemptRecord = {
       get: () => (isRepeated ? unconfirmed.attempt : undefined),
       set: (attempt) => {
         const present = unsaved.get();
         const other = isRepeated ? undefined : unconfirmed;
-        if (present !== undefined) unsaved.set({ ...present, unconfirmed: attempt ? { draft, attempt } : other });
+        if (present === undefined) return;
+        if (attempt === undefined) unsaved.set({ ...present, unconfirmed: other, earlier });
+        else unsaved.set({ ...present, unconfirmed: { draft, attempt }, earlier: earlier.concat(other?.draft ?? []) });
       },
     };
     unsaved.set(work);
-    const found = await replaceValue(address, { seen, draft, sent: unconfirmed?.draft }, record);
+    const found = await replaceValue(address, { seen, draft, sent: unconfirmed?.draft }, record).catch((error) => {
+      const present = unsaved.get();
+      if (error instanceof Forgotten && present !== undefined)
+        unsaved.set({ ...present, earlier: [...earlier, draft] });
+      throw error;
+    });
     const base = baseOf(seen, found);
     // The user may have left the key and come back, and have cancelled the edit or typed on.
     const present = unsaved.get();
@@ -81,9 +88,8 @@ export function useEdit(address: Address, latest: Seen | undefined): Edit {
       throw new Error('Somebody else has changed it, and it is too large to show now. Nothing was written.');
     if (present?.draft !== work.draft) return false;
     const mine = withPresentExpiry(draft, seen.versions, found.versions);
-    const meta = mergedMeta([...found.versions, mine], base);
-    const isRevised = unconfirmed !== undefined && !haveSameContent(unconfirmed.draft, draft);
-    const conflict = { base, mine, isUnsure: present.unconfirmed !== undefined, isRevised };
+    const meta = mergedMeta([...found.versions, mine], base, found.versions.length <= 1);
+    const conflict = { base, mine, sent: (present.earlier ?? []).concat(present.unconfirmed?.draft ?? []) };
     unsaved.set({ seen: found, draft: editedFrom({ ...mine, meta }), conflict });
     return false;
   };
@@ -107,10 +113,10 @@ function isUntouched({ seen: { versions }, draft, conflict, unconfirmed }: Work)
   return JSON.stringify(draft) === JSON.stringify(only === undefined ? EMPTY : editedFrom(draftOf(only)));
 }
 
-/** Whether the key has become what the user wants, as after a write whose response was lost. */
-function isStored({ seen, draft, unconfirmed }: Work, latest: Seen | undefined): boolean {
-  if (latest === undefined || isSameValue(seen, latest) || draft.ttl !== (unconfirmed?.draft.ttl ?? '')) return false;
-  return isHeldBy(latest.versions, storedFrom(draft));
+/** Whether the key holds the draft after a write of it. Before that, it would be another client's equal change. */
+export function isStored({ seen, draft, unconfirmed }: Work, latest: Seen | undefined): boolean {
+  if (latest === undefined || isSameValue(seen, latest) || draft.ttl !== unconfirmed?.draft.ttl) return false;
+  return [storedFrom(draft), unconfirmed.draft].every((own) => isHeldBy(latest.versions, own));
 }
 
 /** The work, with the expiry that others have given to the value since the edit began. */

@@ -3,7 +3,7 @@
 import type { CrdtType } from '../../core/versions/version.ts';
 import { useUnsaved } from '../unsaved.ts';
 import type { Address } from './key-client.ts';
-import { fieldsIn, type Operation, showsText } from './value-text.ts';
+import { fieldsIn, holdsOneOf, type Operation, showsText } from './value-text.ts';
 
 /** The input for a new member, for a new field, or for the value of a plain field. */
 export interface Slot {
@@ -18,6 +18,8 @@ export interface Typed {
   readonly name?: string;
   /** The value that the text replaces. */
   readonly from?: string;
+  /** The value of an unconfirmed write. If the field holds it, that is the user's own change. */
+  readonly sent?: string;
 }
 
 export type Input = Slot & Typed;
@@ -44,8 +46,10 @@ export function useInputs(address: Address, made: Operation): Inputs {
   return { all, get, set };
 }
 
-function isSpent({ role, field = '', name = '', text }: Input, made: Operation): boolean {
-  return role === 'value' ? showsText(fieldsIn(made).get(field) ?? {}, text) : name === '' && text === '';
+function isSpent({ role, field = '', name = '', text, from, sent }: Input, made: Operation): boolean {
+  if (role !== 'value') return name === '' && text === '';
+  const found = fieldsIn(made).get(field) ?? {};
+  return showsText(found, text) && holdsOneOf(found, [from, sent]);
 }
 
 /**

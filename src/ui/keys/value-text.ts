@@ -127,6 +127,9 @@ export function fieldsIn(made: Operation): ReadonlyMap<string, Operation> {
 export const holds = (field: Operation, text: string): boolean =>
   'assign' in field && textOfField(field.assign) === text;
 
+export const holdsOneOf = (field: Operation, texts: readonly (string | undefined)[]): boolean =>
+  texts.some((text) => text !== undefined && holds(field, text));
+
 /** Whether saving the typed text would leave the field as it is. */
 export function showsText(field: Operation, text: string): boolean {
   const { kept } = readingsOfField(text, field.assign);

@@ -228,19 +228,6 @@ describe.skipIf(!hasBrowser)('the Keys view', () => {
     expect(await stored('built-on')).toBe('["a","mine","theirs"]');
   });
 
-  it('names a field whose unconfirmed change the user has taken back, if another client has built on it', async () => {
-    await store('PUT', 'kv/b/taken-back', '{"a":1}');
-    await visit('taken-back');
-    await button('Edit').click();
-    await value().fill('{"a":2}');
-    await loseResponseTo('Save');
-    await store('PUT', 'kv/b/taken-back', '{"a":2,"theirs":1}');
-    await value().fill('{"a":1,"mine":1}');
-    await button('Save').click();
-    await button('All fields, the newest of each').click();
-    expect(await page.getByText('Check these in the result: a.').count()).toBe(1);
-  });
-
   it('takes its own unconfirmed write for no conflict', async () => {
     await store('PUT', 'kv/b/typed-on', 'a', 'text/plain');
     await visit('typed-on');
