@@ -43,7 +43,8 @@ export class FrequentItems {
     if (item === undefined) {
       if (this.items.size >= ITEMS_MAX) this.purge();
       item = { reads: 0, writes: 0, bytes: 0, errors: 0, weight: 0 };
-      this.items.set(name, item);
+      // A name may be a slice of a long request target, all of which V8 would keep.
+      this.items.set(structuredClone(name), item);
     }
     addCounts(item, counts);
     item.weight += requestsIn(counts);
