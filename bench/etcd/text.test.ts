@@ -20,7 +20,7 @@ function reportWith(operationsPerS: number, p99Ms: number, seconds = 7): EtcdRep
 
 it('says where Quorate loses, unless the rounds of a p99 overlap', () => {
   expect(etcdHeadline(reportWith(700, 200))).toMatch(
-    /reaches 70 % to 70 % of etcd's rates.*worse .*beside a greedy client\./,
+    /reaches 70 % \(writes\) to 70 % \(writes\) of etcd's rates.*worse .*beside a greedy client\./,
   );
   expect(etcdHeadline(reportWith(900, 100))).not.toMatch(/beside a greedy client\./);
 });
@@ -40,7 +40,9 @@ it('shows for each store and role which share of the writes fails in a freeze, a
     ...[round('etcdLeader', 180, 900), round('etcdLeader', 220, 1100), round('etcdFollower')],
   ];
   const [headline, section] = [etcdHeadline({ ...PUBLISHED, freezes }), etcdSection({ ...PUBLISHED, freezes }, '')];
-  expect(headline).toContain('while a node hangs | none | if it is the leader: 25 %, for 1,000 (900–1,100) ms |');
+  expect(headline).toContain(
+    ` hangs for ${PUBLISHED.freezeS} s | none | if it is the leader: 25 %, for 1,000 (900–1,100) ms |`,
+  );
   expect(section).toContain("| Quorate, linearizable bucket: the key's leader | 1 %, for 40 (40–40) ms |");
   expect(section).toContain('| etcd: the leader | 25 %, for 1,000 (900–1,100) ms | 2.00 (2.00–2.00) |');
 });
@@ -60,7 +62,7 @@ it("has rows for the Node clients, apart from the verdict, and says what etcd's 
   const clients = reportWith(3000, 200).rates.map(([own, etcd]) => [named(own), named(etcd)] as const);
   const text = etcdHeadline({ ...report, clients });
   expect(text).toContain('| writes through Node clients per second | 3,000');
-  expect(text).toMatch(/reaches 70 % to 70 % .* is a slow one: it takes 19 µs/);
+  expect(text).toMatch(/reaches 70 % \(writes\) to 70 % .* is slow: it takes 19 µs/);
   expect(etcdHeadline({ ...report, clients: [] })).not.toContain('Node client');
 });
 

@@ -101,7 +101,10 @@ function headlineTable(report: EtcdReport): Table {
     rows: [
       head,
       ...rates,
-      [`writes that fail or take over ${count(report.deadlineMs)} ms while a node hangs`, ...frozen],
+      [
+        `writes that fail or take over ${count(report.deadlineMs)} ms while a node hangs for ${report.freezeS} s`,
+        ...frozen,
+      ],
     ],
   };
 }
@@ -140,12 +143,14 @@ function costTable(report: EtcdReport): Table {
 
 /** Gives the range of Quorate's share of the rates, and names each p99 that was worse in all rounds than etcd's in any. */
 function verdictText(report: EtcdReport): string {
-  const shares = rateRows(report.rates).map(({ own, etcd }) => (100 * median(own.rounds)) / median(etcd.rounds));
+  const shares = rateRows(report.rates)
+    .map(({ subject, own, etcd }) => ({ subject, share: (100 * median(own.rounds)) / median(etcd.rounds) }))
+    .sort((a, b) => a.share - b.share)
+    .map(({ subject, share }) => `${supported(share)} % (${subject})`);
   const worse = [calmRow(report), modestRow(report)]
     .filter(({ own, etcd }) => Math.min(...own.rounds) > Math.max(...etcd.rounds))
     .map(({ subject }) => subject);
-  const range = `${supported(Math.min(...shares))} % to ${supported(Math.max(...shares))} %`;
-  const rates = `**Over plain HTTP, Quorate reaches ${range} of etcd's rates**, depending on the kind of request.`;
+  const rates = `**Over plain HTTP, Quorate reaches ${shares[0]} to ${shares.at(-1)} of etcd's rates.**`;
   return worse.length === 0 ? rates : `${rates} Its p99 latency is worse ${worse.join(', and ')}.`;
 }
 
@@ -154,7 +159,7 @@ function clientsText({ clients }: EtcdReport): readonly string[] {
   const times = clients.flatMap(([, etcd]) => etcd.repetitions.flatMap(({ clientCpuUs }) => clientCpuUs ?? []));
   if (times.length === 0) return [];
   return [
-    `Quorate's Node client lets concurrent calls share requests. etcd's, the package etcd3, is a slow one: it takes ${supported(median(times))} µs of processor time for a call.`,
+    `Quorate's Node client sends concurrent calls in one request. The Node client for etcd, etcd3, is slow: it takes ${supported(median(times))} µs of processor time for a call.`,
   ];
 }
 
