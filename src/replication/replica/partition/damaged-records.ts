@@ -43,7 +43,10 @@ export class DamageTotals {
   }
 }
 
-/** Keys of a partition with unreadable records. Every use fails until they are restored from the other owners. */
+/**
+ * Keys of a partition with unreadable records. Every use fails until they are restored from the other owners. The other
+ * keys are still served (rule isolate-damage): a catch-up would stop them all for as long as any owner is down.
+ */
 export class DamagedKeys {
   /** Allocated lazily, since every write checks the size. */
   private findings: Map<ObjectKey, DamagedKey> | undefined;
