@@ -36,9 +36,12 @@ export class Keys {
     return new Keys({ ...this.versions, [key]: { entry, id, watchers: [] } });
   }
 
+  /** The watchers are a sorted set, so that neither their order nor a repeated read makes a new state. */
   watched(key: string, watcher: number): Keys {
+    if (this.isUnchanged(key, watcher)) return this;
     const version = this.get(key);
-    return new Keys({ ...this.versions, [key]: { ...version, watchers: [...version.watchers, watcher] } });
+    const watchers = [...version.watchers, watcher].sort((a, b) => a - b);
+    return new Keys({ ...this.versions, [key]: { ...version, watchers } });
   }
 
   isUnchanged(key: string, watcher: number): boolean {

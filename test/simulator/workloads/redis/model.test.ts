@@ -54,6 +54,22 @@ it('lets renames in both directions overtake each other, but leave no copy', () 
   expect(verdictOn(...renames, [42, 43, 'GET a', 'v'], [44, 45, 'GET b', 'v'])).toBe('violation');
 });
 
+it('lets no two crossing renames empty both keys', () => {
+  const renames: readonly Line[] = [
+    [0, 1, 'SET a v', '+OK'],
+    [2, 5, 'RENAME a b', '+OK'],
+    [3, 4, 'RENAME b a', '+OK'],
+  ];
+  expect(verdictOn(...renames, [6, 7, 'GET a', 'v'], [8, 9, 'GET b', null])).toBe('explained');
+  expect(verdictOn(...renames, [6, 7, 'GET a', null], [8, 9, 'GET b', null])).toBe('violation');
+});
+
+it('lets no two crossing moves take a member from both sets', () => {
+  const moves: readonly Line[] = [ADDED, [2, 5, 'SMOVE a b m', 1], [3, 4, 'SMOVE b a m', 1]];
+  expect(verdictOn(...moves, [6, 7, 'SCARD a', 1], [8, 9, 'SCARD b', 0])).toBe('explained');
+  expect(verdictOn(...moves, [6, 7, 'SCARD a', 0], [8, 9, 'SCARD b', 0])).toBe('violation');
+});
+
 it('lets a key expire neither early nor late', () => {
   const set: Line = [0, 1, 'SETEX a 2 v', '+OK'];
   expect(verdictOn(set, [2.1, 2.2, 'GET a', 'v'], [2.3, 2.4, 'GET a', null])).toBe('explained');

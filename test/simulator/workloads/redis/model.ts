@@ -216,6 +216,9 @@ class Behaviour {
   /**
    * A move reads its source, copies to its destination, and then removes the source if that is unchanged. Otherwise it
    * begins again. It may report no change only once it has undone its copy.
+   *
+   * A source that was written again with the same content has changed. Else two crossing moves could each copy the
+   * value over the other's source, and then remove both.
    */
   private moving(move: Move): Phase<Keys> {
     const { source, isCopied = false, replaced, isOverwritten = false } = move;
@@ -229,12 +232,15 @@ class Behaviour {
   private *atSource(before: Keys, move: Move): Steps {
     const [name, from = '', , member] = this.words;
     const removal = member === undefined ? stepOf('DEL') : stepOf('SREM', member);
+    const { calledAt } = this.call;
     for (const { read, keys, replies } of this.update(before, from, [removal])) {
-      const source = read.get(from);
       if (keys === read) yield* this.giveUp(read, move, member ? (replies[0] ?? 0) : new Failure('ERR no such key'));
-      else if (move.isCopied && source.id === move.source?.id) yield* this.reply(keys, name === 'RENAME' ? OK : 1);
-      if (keys !== read)
-        yield [read, { ...this.moving({ ...move, source, isCopied: false }), isRetry: move.source !== undefined }];
+      else {
+        if (move.isCopied && read.isUnchanged(from, calledAt)) yield* this.reply(keys, name === 'RENAME' ? OK : 1);
+        const copying = this.moving({ ...move, source: read.get(from), isCopied: false });
+        const watched = this.mayRemove ? read.watched(from, calledAt) : read;
+        yield [watched, { ...copying, isRetry: move.source !== undefined }];
+      }
     }
     if (this.call.outcome === 'rejected') yield* this.giveUp(before, move, undefined);
   }
@@ -262,6 +268,11 @@ class Behaviour {
   private get mayUndo(): boolean {
     const { outcome, replies } = this.call;
     return outcome !== 'replied' || (replies[0] !== '+OK' && replies[0] !== 1);
+  }
+
+  /** A move that has reported no change has not removed its source, so it need not watch that. */
+  private get mayRemove(): boolean {
+    return this.call.outcome !== 'replied' || !this.mayUndo;
   }
 
   /** `reply`: undefined for a rejection. */
