@@ -2,8 +2,7 @@ import { waitsFor } from '../../core/cluster/bucket-deletion.ts';
 import type { RunningDeletion } from '../../core/cluster/cluster-state.ts';
 import { type Epoch, type ObjectKey, objectKey, type Partition, partition as partitionAt } from '../../core/ids.ts';
 import { memoized } from '../../core/memoized.ts';
-import type { PacedJob } from '../../platform/scheduling/pacer.ts';
-import { PeriodicTask } from '../../platform/scheduling/periodic-task.ts';
+import { BackgroundJob, busy, DONE, idle, type Progress } from '../../platform/scheduling/background-job.ts';
 import type { ServingState } from '../../replication/membership/serving-state.ts';
 import type { RepairDeps } from '../../replication/repair/repair-deps.ts';
 import { keyPrefixesOf } from '../../replication/replica/deleted-buckets.ts';
@@ -42,23 +41,16 @@ interface Pass {
  * An owner deletes each key by a write of its own, rather than dropping a range of keys. So change feeds report the
  * deletes, and an older copy of a folder or a backup meets clocks that say what became of its keys.
  */
-export class BucketPurge {
-  private readonly task: PeriodicTask;
-  private readonly job: PacedJob;
+export class BucketPurge extends BackgroundJob {
   /** By the epoch in which the deletion began. */
   private readonly passes = new Map<Epoch, Pass>();
 
   constructor(private readonly deps: BucketPurgeDeps) {
-    this.job = deps.pacer.job(PACE);
-    this.task = new PeriodicTask(deps.clock, () => this.run());
+    super(deps.clock, () => this.step(), { pace: deps.pacer.job(PACE), writesTo: deps.store });
   }
 
   viewChanged(): void {
-    if (this.dueDeletions().length > 0) this.task.runAfter(0);
-  }
-
-  stop(): void {
-    this.task.stop();
+    if (this.dueDeletions().length > 0) this.wake();
   }
 
   /** The deletions that wait for this node. One that waited only for a removed member needs any report to end. */
@@ -71,27 +63,27 @@ export class BucketPurge {
     });
   }
 
-  /** Takes one step. It checks each time that the deletion still runs: afterwards, keys may belong to a new bucket. */
-  private run(): void {
-    const { servingState, store, clock } = this.deps;
+  /** Checks each time that the deletion still runs: afterwards, keys may belong to a new bucket. */
+  private step(): Progress {
+    const { servingState, clock } = this.deps;
     const due = this.dueDeletions();
     for (const since of this.passes.keys()) if (!due.some((one) => one.since === since)) this.passes.delete(since);
-    if (due.length === 0) return;
+    if (due.length === 0) return DONE;
     // Until it has an incarnation, this node may have an old view, in which a bucket of the same name is being deleted.
-    if (servingState.actor === undefined) return this.task.runAfter(RETRY_MS);
+    if (servingState.actor === undefined) return idle(RETRY_MS);
     const passes = due.map((deletion) => ({ deletion, pass: this.passOf(deletion) }));
     const { deletion, pass } = passes.reduce((a, b) => (b.pass.dueMs < a.pass.dueMs ? b : a));
-    this.job.beginStep();
     const waitMs = Math.min(pass.dueMs - clock.monotonicMs(), RETRY_MS);
-    if (waitMs <= 0 && !store.hasBacklog) this.step(deletion, pass);
-    this.task.runAfter(this.job.endStep(waitMs));
+    if (waitMs > 0) return idle(waitMs);
+    this.continuePass(deletion, pass);
+    return busy();
   }
 
   private passOf({ since, bucket }: RunningDeletion): Pass {
     return memoized(this.passes, since, () => ({ work: this.purge(bucket), dueMs: 0 }));
   }
 
-  private step(deletion: RunningDeletion, pass: Pass): void {
+  private continuePass(deletion: RunningDeletion, pass: Pass): void {
     const { clock, store, logger, report } = this.deps;
     const repeatLater = (): void => {
       pass.work = this.purge(deletion.bucket);

@@ -1,6 +1,6 @@
 import type { ClusterState } from '../../core/cluster/cluster-state.ts';
 import type { Partition } from '../../core/ids.ts';
-import { PeriodicTask } from '../../platform/scheduling/periodic-task.ts';
+import { BackgroundJob, DONE, idle, type Progress } from '../../platform/scheduling/background-job.ts';
 import { rethrowIfBug } from '../../replication/replica/partition/record-errors.ts';
 import type { ListingDeps } from '../listings/key-search.ts';
 import { bytesOutside } from './bucket-usage.ts';
@@ -21,14 +21,12 @@ interface Schedule {
 }
 
 /** Tells `Quotas` the bytes in other nodes' partitions. It has no timer while no bucket has a quota. */
-export class QuotaPolls {
-  private readonly task: PeriodicTask;
+export class QuotaPolls extends BackgroundJob {
   private schedules = new Map<string, Schedule>();
   private known: ClusterState['buckets'] | undefined;
-  private isRunning = false;
 
   constructor(private readonly deps: ListingDeps) {
-    this.task = new PeriodicTask(deps.clock, () => void this.tick());
+    super(deps.clock, () => this.tick());
   }
 
   viewChanged(): void {
@@ -41,37 +39,31 @@ export class QuotaPolls {
       if (quotaBytes !== undefined)
         this.schedules.set(bucket, before.get(bucket) ?? { bucket, polledMs: -Infinity, busyUntilMs: -Infinity });
     this.deps.replicas.quotas.prune();
-    if (this.schedules.size > 0 && !this.isRunning) this.task.runAfter(0);
+    if (this.schedules.size > 0) this.wake();
   }
 
-  stop(): void {
-    this.task.stop();
-  }
-
-  private async tick(): Promise<void> {
+  private async tick(): Promise<Progress> {
     const due = this.due();
     if (due.length > 0) {
-      this.isRunning = true;
       const local = this.deps.replicas.quotas.localPartitions();
       await Promise.all(due.map((schedule) => this.poll(schedule, local)));
-      this.isRunning = false;
     }
-    if (this.schedules.size > 0) this.task.runAfter(TICK_MS);
+    return this.schedules.size > 0 ? idle(TICK_MS) : DONE;
   }
 
   /** Busy buckets go first, and among them those that have waited longest. */
   private due(): readonly Schedule[] {
     const { clock, replicas } = this.deps;
     const nowMs = clock.monotonicMs();
-    const busy: Schedule[] = [];
-    const idle: Schedule[] = [];
+    const written: Schedule[] = [];
+    const others: Schedule[] = [];
     for (const schedule of this.schedules.values()) {
       if (replicas.quotas.takeWritten(schedule.bucket)) schedule.busyUntilMs = nowMs + BUSY_MS;
       const isBusy = nowMs < schedule.busyUntilMs;
       if (nowMs - schedule.polledMs >= (isBusy ? BUSY_INTERVAL_MS : IDLE_INTERVAL_MS))
-        (isBusy ? busy : idle).push(schedule);
+        (isBusy ? written : others).push(schedule);
     }
-    return [...oldest(busy), ...oldest(idle)].slice(0, POLLS_PER_TICK);
+    return [...oldest(written), ...oldest(others)].slice(0, POLLS_PER_TICK);
   }
 
   private async poll(schedule: Schedule, local: ReadonlySet<Partition>): Promise<void> {
@@ -80,7 +72,7 @@ export class QuotaPolls {
     schedule.polledMs = clock.monotonicMs();
     try {
       const { bytes, isComplete } = await bytesOutside(this.deps, bucket, local, TIMEOUT_MS);
-      if (this.task.isStopped || this.schedules.get(bucket) !== schedule) return;
+      if (this.isStopped || this.schedules.get(bucket) !== schedule) return;
       replicas.quotas.onPolled(bucket, local, bytes, isComplete);
       // After a start, the other nodes may not be connected yet.
       if (!isComplete) schedule.busyUntilMs = clock.monotonicMs() + BUSY_MS;

@@ -26,8 +26,6 @@ export interface JobLimits {
  * 2. Jobs whose steps alternate also share {@link COMMON_SHARE} of the time. Each step reserves its duration, divided
  *    by that share, at the end of a common timeline, and its job pauses until the reservation ends.
  * 3. No job starves: ahead of its reservation is at most one of each other job.
- * 4. A job writes only while the store has no backlog (rule clients-first). It skips its step, or waits with
- *    {@link PacedJob.awaitStore}. A step that rewrites records of any size checks before each of them.
  *
  * Checkpoints are not paced here. Writes are rejected when they fall behind, so they must speed up under load.
  */
@@ -54,7 +52,7 @@ export class Pacer {
   }
 }
 
-/** Times the steps of one job. A loop calls `rest`; a job with its own timer calls `beginStep` and `endStep`. */
+/** Times the steps of one job. A `BackgroundJob` takes it as its `pace`. A loop that its caller awaits calls `rest`. */
 export class PacedJob {
   private beganMs = 0;
 
@@ -88,7 +86,7 @@ export class PacedJob {
     this.beginStep();
   }
 
-  /** Pauses until the job may write. `isOver` is called once for each pause, and ends the wait. */
+  /** Pauses until the job may write (rule clients-first). `isOver` is called once for each pause, and ends the wait. */
   async awaitStore(store: Pick<Store, 'hasBacklog'>, isOver: () => boolean): Promise<void> {
     while (store.hasBacklog && !isOver()) await this.rest(BACKLOG_POLL_MS);
   }

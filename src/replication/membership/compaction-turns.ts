@@ -1,6 +1,6 @@
 import type { NodeId } from '../../core/ids.ts';
 import type { Clock, Compaction, Store } from '../../platform/contracts/ports.ts';
-import { PeriodicTask } from '../../platform/scheduling/periodic-task.ts';
+import { BackgroundJob, DONE, idle, type Progress } from '../../platform/scheduling/background-job.ts';
 import type { FailureDetector } from './failure-detection/failure-detector.ts';
 
 export interface CompactionTurnsDeps {
@@ -23,31 +23,29 @@ const POLL_MS = 1000;
  * concurrent claims have arrived. The lowest id wins. Claims of nodes that are down or stalled do not count. So nodes
  * that do not hear each other may compact concurrently, which costs only speed.
  */
-export class CompactionTurns {
+export class CompactionTurns extends BackgroundJob {
   isClaimed = false;
-  private readonly task: PeriodicTask;
 
   constructor(private readonly deps: CompactionTurnsDeps) {
     const { clock, store, onFatal } = deps;
-    this.task = new PeriodicTask(clock, () => {
-      if (store.compaction !== undefined) this.step(store.compaction).then(() => this.start(), onFatal);
-    });
+    const failed = (error: Error): Progress => {
+      onFatal(error);
+      return DONE;
+    };
+    super(clock, () => (store.compaction === undefined ? DONE : this.step(store.compaction).catch(failed)));
   }
 
   start(): void {
-    if (this.deps.store.compaction !== undefined) this.task.runAfter(POLL_MS);
+    if (this.deps.store.compaction !== undefined) this.wake(POLL_MS);
   }
 
-  /** The store abandons a compaction in progress when it closes. */
-  stop(): void {
-    this.task.stop();
-  }
-
-  private async step(compaction: Compaction): Promise<void> {
+  /** A stop does not end a compaction in progress: the store abandons that when it closes. */
+  private async step(compaction: Compaction): Promise<Progress> {
     if (this.isClaimed) {
       if (this.rivals().every((id) => id > this.deps.self)) await compaction.run();
       this.isClaimed = false;
     } else this.isClaimed = (await compaction.isDue()) && this.rivals().length === 0;
+    return idle(POLL_MS);
   }
 
   private rivals(): readonly NodeId[] {

@@ -165,7 +165,10 @@ describe('hints', () => {
 
   it('go when all their writes are retired, and only then', () => {
     const work = new RetiredHints({ ...disk, hints });
-    const discard = (set: DotSet) => work.discard(new Map([[first, retirement(3, set)]]));
+    const discard = (set: DotSet) => {
+      work.discard(new Map([[first, retirement(3, set)]]));
+      disk.clock.advance(100);
+    };
     discard(dots('1.3.1'));
     expect(hints.count).toBe(3);
     discard(entries);

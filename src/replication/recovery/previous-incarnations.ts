@@ -29,7 +29,7 @@ import {
 import { type LogIndex, logIndex, type MemberNumber, memberNumber, type Partition } from '../../core/ids.ts';
 import { StoreError } from '../../platform/contracts/errors.ts';
 import type { Sequence, Store } from '../../platform/contracts/ports.ts';
-import type { PacedJob } from '../../platform/scheduling/pacer.ts';
+import { BackgroundJob, busy, DONE, type Progress } from '../../platform/scheduling/background-job.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import type { RepairDeps } from '../repair/repair-deps.ts';
 import type { HintStore, StoredHint } from '../replica/hints/hint-store.ts';
@@ -172,43 +172,31 @@ const STEP_BYTES = 1 << 20;
 const PACE = { pauseMs: 5 };
 
 /** After each retirement, removes the hints whose writes all owners have. In the background: there may be many. */
-export class RetiredHints {
+export class RetiredHints extends BackgroundJob {
   private discardedFor: RetiredMembers | undefined;
   private work: Iterator<undefined, void> | undefined;
-  private isStopped = false;
-  private readonly job: PacedJob;
 
   constructor(private readonly deps: RetiredHintsDeps) {
-    this.job = deps.pacer.job(PACE);
+    super(deps.clock, () => this.step(), { pace: deps.pacer.job(PACE), writesTo: deps.store });
   }
 
   /** Does nothing without retirements, or if it has been called with the same ones. */
   discard(retirements: RetiredMembers): void {
     if (retirements === this.discardedFor || retirements.size === 0) return;
     this.discardedFor = retirements;
-    const isAtWork = this.work !== undefined;
     this.work = discard(this.deps.hints, (hint) => isRetired(hint, retirements));
-    if (!isAtWork) this.step();
+    this.wake();
   }
 
-  stop(): void {
-    this.isStopped = true;
-  }
-
-  private step(): void {
-    if (this.isStopped) return;
-    this.job.beginStep();
+  private step(): Progress {
     try {
-      if (this.deps.store.hasBacklog || this.work?.next().done === false) {
-        this.deps.clock.after(this.job.endStep(), () => this.step());
-        return;
-      }
+      if (this.work?.next().done === false) return busy();
     } catch (error) {
       // A failed store ends the process by itself.
       if (!(error instanceof StoreError)) throw error;
       this.deps.logger.warn({ reason: error.message }, 'could not discard the hints of retired starts');
     }
-    this.work = undefined;
+    return DONE;
   }
 }
 

@@ -46,10 +46,16 @@ beforeEach(async () => {
   work = new RetiredHints({ ...disk, hints });
 });
 
+/** Lets the first step run. */
+function discard(retirements: Parameters<RetiredHints['discard']>[0]): void {
+  work.discard(retirements);
+  disk.clock.advance(0);
+}
+
 describe('hints of retired writes', () => {
   it('are not looked for where nothing was retired', () => {
     keep(10, ['1.3.1']);
-    work.discard(none);
+    discard(none);
     expect([reads, hints.count]).toEqual([0, 10]);
   });
 
@@ -58,16 +64,17 @@ describe('hints of retired writes', () => {
     keep(1, ['1.3.2']);
     keep(1, ['1.4.1']);
     keep(1, ['1.3.1', '2.3.1']);
-    work.discard(retired);
+    discard(retired);
     expect(hints.count).toBe(3);
     reads = 0;
-    work.discard(retired);
+    discard(retired);
+    disk.clock.advance(100);
     expect(reads).toBe(0);
   });
 
   it('go step by step, in the background', () => {
     keep(1000, ['1.3.1']);
-    work.discard(retired);
+    discard(retired);
     expect(reads).toBeLessThanOrEqual(200);
     expect(hints.count).toBe(1000 - reads);
     disk.clock.advance(5);
@@ -78,7 +85,7 @@ describe('hints of retired writes', () => {
 
   it('are read a few at a time where they are large', () => {
     keep(20, ['1.3.1'], 400_000);
-    work.discard(retired);
+    discard(retired);
     expect(reads).toBe(3);
     disk.clock.advance(100);
     expect(hints.count).toBe(0);
@@ -86,16 +93,16 @@ describe('hints of retired writes', () => {
 
   it('are looked for anew when there is another retirement meanwhile', () => {
     keep(300, ['1.4.1']);
-    work.discard(retired);
+    discard(retired);
     const entries = new Map([[partition(0), dots('1.3.1', '1.4.1')]]);
-    work.discard(new Map([[first, { ...retirement, floor: logIndex(4), entries }]]));
+    discard(new Map([[first, { ...retirement, floor: logIndex(4), entries }]]));
     disk.clock.advance(100);
     expect(hints.count).toBe(0);
   });
 
   it('stay when the node stops', () => {
     keep(300, ['1.3.1']);
-    work.discard(retired);
+    discard(retired);
     work.stop();
     disk.clock.advance(100);
     expect(hints.count).toBe(100);

@@ -44,7 +44,7 @@ import {
 import { StoreError } from '../../platform/contracts/errors.ts';
 import type { RequestHandler } from '../../platform/rpc/incoming.ts';
 import { defineMethod } from '../../platform/rpc/method.ts';
-import { PeriodicTask } from '../../platform/scheduling/periodic-task.ts';
+import { BackgroundJob, idle, type Progress } from '../../platform/scheduling/background-job.ts';
 import type { MembershipView } from '../membership/membership-view.ts';
 import { queryMembers } from '../membership/query-members.ts';
 import { COMMAND_BYTES_MAX } from '../membership/raft-group/command-codec.ts';
@@ -99,25 +99,24 @@ const HINTS_MAX = 1000;
 const HINT_BYTES_MAX = 8 << 20;
 
 /** The leader's side: periodically tries to retire the previous incarnations of each member that has restarted or left. */
-export class Retirements {
-  private readonly task: PeriodicTask;
+export class Retirements extends BackgroundJob {
   /** The former members of which no owner has a write that is not retired. */
   private readonly finished = new Set<MemberNumber>();
 
   constructor(private readonly deps: RetirementsDeps) {
-    this.task = new PeriodicTask(deps.clock, () => void this.poll());
+    super(deps.clock, () => this.poll());
   }
 
   start(): void {
+    this.wake(this.nextPollMs());
+  }
+
+  private nextPollMs(): number {
     const { random, pollMs = POLL_MS } = this.deps;
-    this.task.runAfter(pollMs * (0.5 + random.next()));
+    return pollMs * (0.5 + random.next());
   }
 
-  stop(): void {
-    this.task.stop();
-  }
-
-  private async poll(): Promise<void> {
+  private async poll(): Promise<Progress> {
     try {
       const view = this.deps.currentView();
       if (view !== undefined && this.deps.isLeader() && this.areAllUp(view)) {
@@ -130,9 +129,8 @@ export class Retirements {
       // A failed store or a violated invariant ends the process by itself.
       if (!(error instanceof StoreError)) throw error;
       this.deps.logger.info({ reason: error.message }, 'could not retire the clock entries of earlier starts');
-    } finally {
-      if (!this.task.isStopped) this.start();
     }
+    return idle(this.nextPollMs());
   }
 
   private areAllUp({ state }: MembershipView): boolean {
@@ -167,7 +165,7 @@ export class Retirements {
     const { floor, entries } = within;
     for (const promise of [entries, undefined]) {
       const current = await this.collectAgreement(view, { member, floor, entries: promise });
-      if (current === undefined || !equalPartitionDots(current, entries) || this.task.isStopped) return;
+      if (current === undefined || !equalPartitionDots(current, entries) || this.isStopped) return;
     }
     const lives = view.state.members.map((one) => ({ member: one.number, grant: one.grant }));
     await this.deps.propose({ member, floor, entries, lives }, CALL_MS);
@@ -177,7 +175,7 @@ export class Retirements {
   /** The actors' writes that all owners have. Undefined if owners differ, a hint has more, or a member is silent. */
   private async collectAgreement(view: MembershipView, request: RetirementRequest): Promise<PartitionDots | undefined> {
     const { members, ownership } = view.state;
-    if (this.task.isStopped) return undefined;
+    if (this.isStopped) return undefined;
     const out = new ByteWriter();
     writeRetirementRequest(out, request);
     const replies = await queryMembers(this.deps, members, {

@@ -1,7 +1,7 @@
 import { type ByteReader, ByteWriter } from '../../../core/bytes.ts';
 import { decodedObjectKey, type ObjectKey, type Partition } from '../../../core/ids.ts';
 import { defineMethod } from '../../../platform/rpc/method.ts';
-import { PeriodicTask } from '../../../platform/scheduling/periodic-task.ts';
+import { BackgroundJob, DONE, idle } from '../../../platform/scheduling/background-job.ts';
 import type { CoordinatorDeps } from '../../../replication/coordinator/coordinator-deps.ts';
 import { referencesOfHead } from '../tree/page-format.ts';
 
@@ -33,13 +33,13 @@ export class PageHolds {
   hold(partition: Partition, key: ObjectKey, head: Uint8Array): () => void {
     const { self, clock, calls, currentView } = this.deps;
     const endMs = clock.monotonicMs() + READ_MS_MAX;
-    const renewal = new PeriodicTask(clock, () => {
+    const renewal = new BackgroundJob(clock, () => {
       for (const { id } of currentView()?.holdersOf(partition) ?? [])
         if (id === self) this.renew(key, head);
         else calls.notify(id, HOLD_PAGES, new ByteWriter().string(key).raw(head).view());
-      if (clock.monotonicMs() < endMs && !calls.isStopped) renewal.runAfter(RENEW_MS);
+      return clock.monotonicMs() < endMs && !calls.isStopped ? idle(RENEW_MS) : DONE;
     });
-    renewal.runAfter(RENEW_MS);
+    renewal.wake(RENEW_MS);
     return () => renewal.stop();
   }
 

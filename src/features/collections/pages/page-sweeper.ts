@@ -7,8 +7,8 @@ import { acceptedIn } from '../../../core/reduction/linearizable.ts';
 import { pagedHeadIn } from '../../../core/versions/version.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { StoredObject } from '../../../platform/contracts/ports.ts';
+import { BackgroundJob, DONE, idle, type Progress } from '../../../platform/scheduling/background-job.ts';
 import type { Pacer } from '../../../platform/scheduling/pacer.ts';
-import { PeriodicTask } from '../../../platform/scheduling/periodic-task.ts';
 import { requireView } from '../../../replication/coordinator/coordinator-deps.ts';
 import { decodeStored, rethrowIfBug } from '../../../replication/replica/partition/record-errors.ts';
 import { type Ballot, ballotOf, compareBallots, maxBallot, NO_BALLOT } from '../../linearizable/paxos/ballot.ts';
@@ -83,30 +83,23 @@ interface HeldKey {
  * garbage if a chosen version does not reach it, although it has a higher ballot than the page. The same rule serves
  * replaced pages, deleted keys, and proposals that were never chosen. Readers' holds only ever keep further pages.
  */
-export class PageSweeper {
+export class PageSweeper extends BackgroundJob {
   /** Must be told of all changes to this node's replicas. */
-  readonly backlog = new SweepBacklog(() => this.wake());
+  readonly backlog = new SweepBacklog(() => this.wake(this.tickMs));
   private readonly scheduled = new Map<string, Scheduled>();
   private readonly garbage = new Map<string, Garbage>();
   private readonly heldKeys = new Map<string, HeldKey>();
   private garbagePages = 0;
-  private readonly task: PeriodicTask;
-  private isAwake = false;
 
   constructor(private readonly deps: ProposerDeps & PageDeps & { readonly pacer: Pacer }) {
-    this.task = new PeriodicTask(deps.clock, () => void this.run());
+    super(deps.clock, () => this.step(), { writesTo: deps.store });
   }
 
-  stop(): void {
-    this.task.stop();
+  private get tickMs(): number {
+    return this.isFull ? FULL_DISK_MS : TICK_MS;
   }
 
-  private wake(): void {
-    if (!this.isAwake) this.task.runAfter(this.isFull ? FULL_DISK_MS : TICK_MS);
-    this.isAwake = true;
-  }
-
-  private async run(): Promise<void> {
+  private async step(): Promise<Progress> {
     if (this.isFull) this.backlog.resumeDeferred();
     this.scheduleGrown();
     this.scheduleReleased();
@@ -121,8 +114,8 @@ export class PageSweeper {
     }
     this.advanceBallotClock();
     this.scheduleGrown();
-    this.isAwake = false;
-    if (this.scheduled.size + this.garbage.size + this.heldKeys.size > 0 || this.backlog.hasDeferred) this.wake();
+    const hasWork = this.scheduled.size + this.garbage.size + this.heldKeys.size > 0 || this.backlog.hasDeferred;
+    return hasWork ? idle(this.tickMs) : DONE;
   }
 
   private scheduleGrown(): void {
@@ -154,7 +147,7 @@ export class PageSweeper {
 
   /** After an error, the key is swept again later. */
   private async attempt(candidate: SweepCandidate, work: () => Promise<void>): Promise<void> {
-    if (this.task.isStopped) return;
+    if (this.isStopped) return;
     try {
       await work();
     } catch (error) {
@@ -211,7 +204,7 @@ export class PageSweeper {
    */
   private advanceBallotClock(): void {
     const { hlc } = this.deps;
-    if (!hlc.isAhead || this.task.isStopped) return;
+    if (!hlc.isAhead || this.isStopped) return;
     let targetMs = 0;
     for (const { undecided, ballotLeadMs } of this.scheduled.values())
       if (undecided !== undefined && ballotLeadMs !== undefined)
@@ -311,7 +304,7 @@ export class PageSweeper {
     await this.markHeld(candidate, held);
     const names = garbage.filter((name) => !held.has(name));
     while (names.length > 0) {
-      await pacer.job().awaitStore(store, () => this.task.isStopped);
+      await pacer.job().awaitStore(store, () => this.isStopped);
       this.requireRunning();
       const view = requireView(this.deps);
       const { electorate } = acceptorCalls.votersOf({ partition, key, level: 'quorum' }, 'accept');
@@ -321,7 +314,7 @@ export class PageSweeper {
   }
 
   private requireRunning(): void {
-    if (this.task.isStopped) throw new StoreError('not-ready', 'the node is stopping');
+    if (this.isStopped) throw new StoreError('not-ready', 'the node is stopping');
   }
 
   private get isFull(): boolean {

@@ -3,7 +3,7 @@ import { type Timestamp, timestampAt } from '../../../core/causality/timestamp.t
 import { RECEIPTS_MS } from '../../../core/idempotency/receipt-quotas.ts';
 import type { ObjectKey } from '../../../core/ids.ts';
 import type { Clock, Logger, Store } from '../../../platform/contracts/ports.ts';
-import { PeriodicTask } from '../../../platform/scheduling/periodic-task.ts';
+import { BackgroundJob, busy, idle, type Progress } from '../../../platform/scheduling/background-job.ts';
 import { rethrowIfBug } from '../../../replication/replica/partition/record-errors.ts';
 import { type ChunkId, ReceiptChunk } from '../paxos/receipt-chunk.ts';
 
@@ -27,16 +27,16 @@ export interface ChunkStoreDeps {
 
 /** The full chunks of receipts on this node's disk, until they expire. They stay if their key moves to other owners. */
 export class ChunkStore {
-  private readonly sweeper: PeriodicTask;
+  private readonly sweeper: BackgroundJob;
   /** The record after which the sweep continues. */
   private sweptThrough = PREFIX;
 
   constructor(private readonly deps: ChunkStoreDeps) {
-    this.sweeper = new PeriodicTask(deps.clock, () => this.sweep());
+    this.sweeper = new BackgroundJob(deps.clock, () => this.sweep(), { writesTo: deps.store });
   }
 
   start(): void {
-    this.sweeper.runAfter(SWEEP_MS);
+    this.sweeper.wake(SWEEP_MS);
   }
 
   stop(): void {
@@ -64,22 +64,21 @@ export class ChunkStore {
     return true;
   }
 
-  private sweep(): void {
+  private sweep(): Progress {
     const { store, peerClocks, logger } = this.deps;
     const end = timePrefix(timestampAt(Math.max(0, peerClocks.nowMs() - RECEIPTS_MS - GRACE_MS)));
-    if (store.hasBacklog) return this.sweeper.runAfter(SWEEP_PAUSE_MS);
-    this.sweeper.runAfter(SWEEP_MS);
     try {
       const { keys, resumeAfter } = store.metaAfter(PREFIX, this.sweptThrough, SWEPT_AT_ONCE);
       const expired = keys.filter((record) => record < end);
       if (expired.length > 0) store.applyMeta(expired.map((key) => ({ key, value: undefined })));
       const hasMore = resumeAfter !== undefined && resumeAfter < end;
       this.sweptThrough = hasMore ? resumeAfter : PREFIX;
-      if (hasMore) this.sweeper.runAfter(SWEEP_PAUSE_MS);
+      if (hasMore) return busy(SWEEP_PAUSE_MS);
     } catch (error) {
       rethrowIfBug(error);
       logger.warn({ reason: error.message }, 'expired receipts cannot be deleted');
     }
+    return idle(SWEEP_MS);
   }
 }
 

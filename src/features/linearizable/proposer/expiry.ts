@@ -3,8 +3,7 @@ import { NO_TIMESTAMP } from '../../../core/causality/timestamp.ts';
 import { consistencyOf } from '../../../core/cluster/bucket-properties.ts';
 import { bucketOf, type ObjectKey, type Partition } from '../../../core/ids.ts';
 import { acceptedIn } from '../../../core/reduction/linearizable.ts';
-import type { Timer } from '../../../platform/contracts/ports.ts';
-import { BACKLOG_POLL_MS } from '../../../platform/scheduling/pacer.ts';
+import { BackgroundJob, busy, DONE, type Progress } from '../../../platform/scheduling/background-job.ts';
 import { hasExpired } from '../paxos/linearizable-write.ts';
 import { enqueueRequest, type ProposerDeps } from '../requests/proposers.ts';
 
@@ -22,24 +21,17 @@ const TAKEOVER_MS = 30_000;
  *
  * Thousands may expire at once. So each batch of rounds is followed by a pause as long as it took.
  */
-export class LinearizableExpiry {
+export class LinearizableExpiry extends BackgroundJob {
   private readonly waiting = new Map<ObjectKey, Partition>();
-  private inFlight = 0;
-  private startedMs = 0;
-  private timer: Timer | undefined;
-  private readonly listener = { done: () => this.roundEnded(), failed: () => this.roundEnded() };
 
-  constructor(private readonly deps: ProposerDeps) {}
-
-  stop(): void {
-    this.waiting.clear();
-    this.timer?.cancel();
+  constructor(private readonly deps: ProposerDeps) {
+    super(deps.clock, () => this.runBatch(), { writesTo: deps.store });
   }
 
   onExpired(partition: Partition, key: ObjectKey): void {
     if (this.waiting.size >= WAITING_MAX || !this.shouldDelete(partition, key)) return;
     this.waiting.set(key, partition);
-    if (this.inFlight === 0) this.timer ??= this.deps.clock.after(0, () => this.startBatch());
+    this.wake();
   }
 
   private shouldDelete(partition: Partition, key: ObjectKey): boolean {
@@ -59,29 +51,23 @@ export class LinearizableExpiry {
     return hasExpired(accepted, peerClocks.nowMs()) ? accepted : undefined;
   }
 
-  private startBatch(): void {
-    const { store, clock } = this.deps;
-    this.timer = store.hasBacklog ? clock.after(BACKLOG_POLL_MS, () => this.startBatch()) : undefined;
-    if (this.timer !== undefined) return;
-    this.startedMs = clock.monotonicMs();
-    this.inFlight = Math.min(ROUNDS_MAX, this.waiting.size);
-    let left = this.inFlight;
+  private async runBatch(): Promise<Progress> {
+    const { clock } = this.deps;
+    const startedMs = clock.monotonicMs();
+    const rounds: Promise<unknown>[] = [];
     for (const [key, partition] of this.waiting) {
-      if (left-- === 0) break;
       this.waiting.delete(key);
-      this.startRound(partition, key);
+      if (rounds.push(this.runRound(partition, key)) === ROUNDS_MAX) break;
     }
+    await Promise.all(rounds);
+    return this.waiting.size > 0 ? busy(clock.monotonicMs() - startedMs) : DONE;
   }
 
   /** A read of an expired value writes its tombstone. After a failure, a later scan finds the value again. */
-  private startRound(partition: Partition, key: ObjectKey): void {
+  private runRound(partition: Partition, key: ObjectKey): Promise<unknown> {
     const read = { write: undefined, level: 'quorum', sent: NO_TIMESTAMP, origin: undefined, isHedge: false } as const;
-    enqueueRequest(this.deps, { partition, key, ...read, timeoutMs: ROUND_MS }, this.listener);
-  }
-
-  private roundEnded(): void {
-    if (--this.inFlight > 0 || this.waiting.size === 0) return;
-    const { clock } = this.deps;
-    this.timer = clock.after(clock.monotonicMs() - this.startedMs, () => this.startBatch());
+    return new Promise((end) =>
+      enqueueRequest(this.deps, { partition, key, ...read, timeoutMs: ROUND_MS }, { done: end, failed: end }),
+    );
   }
 }

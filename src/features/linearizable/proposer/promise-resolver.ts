@@ -7,7 +7,7 @@ import { bucketOf, type Epoch, keyOf, type NodeId, type ObjectKey, type Partitio
 import { acceptedIn } from '../../../core/reduction/linearizable.ts';
 import { TIMEOUT_MS_MAX } from '../../../core/timeout.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
-import { PeriodicTask } from '../../../platform/scheduling/periodic-task.ts';
+import { BackgroundJob, idle } from '../../../platform/scheduling/background-job.ts';
 import type { MembershipView } from '../../../replication/membership/membership-view.ts';
 import { rethrowIfBug, tryRead } from '../../../replication/replica/partition/record-errors.ts';
 import { RAISE_FLOOR, writeFloorRequest } from '../acceptor/paxos-messages.ts';
@@ -22,8 +22,7 @@ const READ_MS = 5000;
 const CALL_MS = 5000;
 
 /** Resolves the promises of interrupted rounds, which never time out: a read proposes the current version again. */
-export class PromiseResolver {
-  private readonly task: PeriodicTask;
+export class PromiseResolver extends BackgroundJob {
   private polls = 0;
   private readonly recovery: AcceptorRecovery;
 
@@ -31,19 +30,15 @@ export class PromiseResolver {
     private readonly deps: LinearizableDeps,
     private readonly promises: PromiseStore,
   ) {
-    this.recovery = new AcceptorRecovery(deps, promises);
-    this.task = new PeriodicTask(deps.clock, () => {
+    super(deps.clock, () => {
       this.poll();
-      this.task.runAfter(backoffMs(POLL_INTERVAL, ++this.polls));
+      return idle(backoffMs(POLL_INTERVAL, ++this.polls));
     });
+    this.recovery = new AcceptorRecovery(deps, promises);
   }
 
   start(): void {
-    this.task.runAfter(POLL_INTERVAL.firstMs);
-  }
-
-  stop(): void {
-    this.task.stop();
+    this.wake(POLL_INTERVAL.firstMs);
   }
 
   private poll(): void {

@@ -4,7 +4,8 @@ import { bucketOf, type ObjectKey, type Partition } from '../../../core/ids.ts';
 import { sum } from '../../../core/lists.ts';
 import { hasOnlyTombstones } from '../../../core/versions/tombstone.ts';
 import { tryStore } from '../../../platform/contracts/errors.ts';
-import type { Logger, Timer } from '../../../platform/contracts/ports.ts';
+import type { Logger } from '../../../platform/contracts/ports.ts';
+import { BackgroundJob, DONE, idle, type Progress } from '../../../platform/scheduling/background-job.ts';
 import { witnessDot } from '../witness.ts';
 import { BucketIndex, ENTRY_BYTES } from './bucket-index.ts';
 import { type BuildDeps, type BuildPace, IndexBuild } from './index-build.ts';
@@ -62,12 +63,14 @@ export class KeyIndexes {
   private bytes = 0;
   /** One index is built at a time. */
   private builds = Promise.resolve();
-  private idleTimer: Timer | undefined;
+  private readonly eviction: BackgroundJob;
 
   constructor(
     private readonly deps: KeyIndexesDeps,
     private limits = INDEX_LIMITS,
-  ) {}
+  ) {
+    this.eviction = new BackgroundJob(deps.clock, () => this.dropIdle());
+  }
 
   /** Undefined while the bucket has none. */
   of(bucket: string): BucketIndex | undefined {
@@ -106,7 +109,7 @@ export class KeyIndexes {
   stop(): void {
     this.limits = { ...this.limits, listingsMin: Number.POSITIVE_INFINITY };
     for (const index of this.indexes.values()) this.drop(index);
-    this.idleTimer?.cancel();
+    this.eviction.stop();
   }
 
   private countListing(bucket: string): number {
@@ -135,7 +138,7 @@ export class KeyIndexes {
     this.indexes.set(bucket, index);
     this.used.add(index);
     this.bytes += index.bytes;
-    this.idleTimer ??= this.deps.clock.after(this.limits.idleMs, () => this.dropIdle());
+    this.eviction.wake(this.limits.idleMs);
     this.complete(index);
   }
 
@@ -158,11 +161,10 @@ export class KeyIndexes {
     this.reportTooLarge(index.bucket);
   }
 
-  private dropIdle(): void {
+  private dropIdle(): Progress {
     for (const index of this.indexes.values()) if (!this.used.has(index)) this.drop(index);
     this.used.clear();
-    const { clock } = this.deps;
-    this.idleTimer = this.indexes.size === 0 ? undefined : clock.after(this.limits.idleMs, () => this.dropIdle());
+    return this.indexes.size > 0 ? idle(this.limits.idleMs) : DONE;
   }
 
   private drop(index: BucketIndex): void {

@@ -3,7 +3,7 @@ import type { NodeId, Partition } from '../../../core/ids.ts';
 import { objectKey } from '../../../core/ids.ts';
 import type { Clock } from '../../../platform/contracts/ports.ts';
 import type { Calls } from '../../../platform/rpc/calls.ts';
-import { PeriodicTask } from '../../../platform/scheduling/periodic-task.ts';
+import { BackgroundJob, idle } from '../../../platform/scheduling/background-job.ts';
 import type { FailureDetector } from '../../membership/failure-detection/failure-detector.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import { READ_KEY, writeReadRequest } from '../../replica/messages/read.ts';
@@ -45,14 +45,13 @@ export interface DistanceDeps {
  * Distances are coarse, and of those at the same distance each node prefers another, which spreads the load: one that
  * is 0.1 ms faster must not get all reads. An unknown node counts as near.
  */
-export class NodeDistances {
+export class NodeDistances extends BackgroundJob {
   private readonly estimates = new Map<NodeId, DistanceEstimate>();
-  private readonly task: PeriodicTask;
 
   constructor(private readonly deps: DistanceDeps) {
-    this.task = new PeriodicTask(deps.clock, () => {
+    super(deps.clock, () => {
       this.poll();
-      this.task.runAfter(POLL_MS);
+      return idle(POLL_MS);
     });
   }
 
@@ -62,11 +61,7 @@ export class NodeDistances {
   }
 
   start(): void {
-    this.task.runAfter(POLL_MS);
-  }
-
-  stop(): void {
-    this.task.stop();
+    this.wake(POLL_MS);
   }
 
   private poll(): void {

@@ -7,8 +7,8 @@ import { type Link, symptomsOf } from '../../../core/health/symptoms.ts';
 import { type NodeId, nodeId } from '../../../core/ids.ts';
 import { memoized } from '../../../core/memoized.ts';
 import type { Clock } from '../../../platform/contracts/ports.ts';
+import { BackgroundJob, idle, type Progress } from '../../../platform/scheduling/background-job.ts';
 import { LATE_MS, PauseMeter } from '../../../platform/scheduling/pause-meter.ts';
-import { PeriodicTask } from '../../../platform/scheduling/periodic-task.ts';
 import type { FailureDetector } from './failure-detector.ts';
 
 export interface VitalsDeps {
@@ -73,24 +73,24 @@ export class Vitals {
   private readonly pauseMs = new RecentLevel();
   private readonly flushMs = new RecentLevel();
   private readonly pauses: PauseMeter;
-  private readonly task: PeriodicTask;
+  private readonly job: BackgroundJob;
   private startedMs = Number.POSITIVE_INFINITY;
   private watchedUntilMs = 0;
   private last = { count: 0, atMs: 0, pausedMs: 0, waitMs: 0 };
 
   constructor(private readonly deps: VitalsDeps) {
     this.pauses = new PauseMeter(deps.clock, () => deps.clock.monotonicMs() < this.watchedUntilMs);
-    this.task = new PeriodicTask(deps.clock, () => this.sample());
+    this.job = new BackgroundJob(deps.clock, () => this.sample());
   }
 
   start(): void {
     this.startedMs = this.deps.clock.monotonicMs();
     this.last = { ...this.last, atMs: this.startedMs + SETTLE_MS };
-    this.task.runAfter(SETTLE_MS);
+    this.job.wake(SETTLE_MS);
   }
 
   stop(): void {
-    this.task.stop();
+    this.job.stop();
     this.pauses.stop();
   }
 
@@ -195,7 +195,7 @@ export class Vitals {
     });
   }
 
-  private sample(): void {
+  private sample(): Progress {
     const { clock, flushMs, cpu } = this.deps;
     const { last } = this;
     const nowMs = clock.monotonicMs();
@@ -217,7 +217,7 @@ export class Vitals {
     this.symptoms = symptomsOf({ ...levels, cpu: cpu(), links: this.links() }, this.symptoms);
     const waitMs = SAMPLE_MS[last.count % SAMPLE_MS.length] ?? 0;
     this.last = { count: last.count + 1, atMs: nowMs, pausedMs, waitMs };
-    this.task.runAfter(waitMs);
+    return idle(waitMs);
   }
 
   private sampleLinks(nowMs: number, forMs: number): void {

@@ -13,7 +13,7 @@
 import { type DotSet, EMPTY_DOTS } from '../../../core/causality/dot-set.ts';
 import type { NodeId, Partition } from '../../../core/ids.ts';
 import { type Clock, type Random, sleep } from '../../../platform/contracts/ports.ts';
-import { PeriodicTask } from '../../../platform/scheduling/periodic-task.ts';
+import { BackgroundJob, idle } from '../../../platform/scheduling/background-job.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { PartitionReplica } from '../../replica/partition/partition-replica.ts';
 import { storeErrorOf } from '../../replica/partition/record-errors.ts';
@@ -52,8 +52,7 @@ const STRIP_PACE = { pauseMs: 2 };
  */
 export class AntiEntropy {
   private readonly peers: SyncSchedule;
-  private readonly task: PeriodicTask;
-  private running: Promise<void> | undefined;
+  private readonly job: BackgroundJob;
   /** Syncs with slow peers, which continue in parallel to the rounds. */
   private readonly slow = new Map<NodeId, Promise<void>>();
   private readonly session: SyncSession;
@@ -65,12 +64,7 @@ export class AntiEntropy {
 
   constructor(private readonly deps: AntiEntropyDeps) {
     this.peers = new SyncSchedule(deps.clock, deps.random);
-    this.task = new PeriodicTask(deps.clock, () => {
-      this.running = this.run().finally(() => {
-        this.running = undefined;
-        this.schedule();
-      });
-    });
+    this.job = new BackgroundJob(deps.clock, () => this.run().then(() => idle(this.untilRoundMs)));
     this.session = new SyncSession(deps, {
       complete: (peer) => this.peers.noteReplied(peer),
       notReady: (peer) => this.connected(peer),
@@ -86,23 +80,23 @@ export class AntiEntropy {
   }
 
   start(): void {
-    this.schedule();
+    this.job.wake(this.untilRoundMs);
   }
 
   /** Resolves when nothing more is written to the store. Stop the calls to other nodes, or it waits for them. */
   async stop(): Promise<void> {
-    this.task.stop();
+    this.job.stop();
     this.session.stop();
     this.deps.scan.stop();
     this.deps.steps.stop();
-    await this.running;
+    await this.job.lastStep;
     await Promise.all(this.slow.values());
   }
 
   /** Call it when the peer is reachable again: both sides may have missed writes. */
   connected(peer: NodeId): void {
     this.peers.reconnected(peer);
-    this.schedule();
+    this.job.wake(this.untilRoundMs);
   }
 
   /** The peer's own request has shown that nothing differs. That saves a sync, unless something waits for one. */
@@ -114,7 +108,7 @@ export class AntiEntropy {
   viewChanged(): void {
     if (!this.deps.steps.isDue) return;
     this.peers.expedite();
-    this.schedule();
+    this.job.wake(this.untilRoundMs);
   }
 
   /** Whether partitions wait for syncs: after a loss of data, or because they change their owners. */
@@ -122,11 +116,10 @@ export class AntiEntropy {
     return !this.deps.catchUp.isDone || this.deps.steps.isDue;
   }
 
-  private schedule(): void {
-    if (this.task.isStopped || this.running !== undefined) return;
+  private get untilRoundMs(): number {
+    if (!this.hasIncarnation) return STARTUP_POLL_MS;
     const { clock, scan } = this.deps;
-    const pauseMs = scan.isInterrupted ? 0 : Math.max(0, this.peers.nextMs - clock.monotonicMs());
-    this.task.runAfter(this.hasIncarnation ? pauseMs : STARTUP_POLL_MS);
+    return scan.isInterrupted ? 0 : Math.max(0, this.peers.nextMs - clock.monotonicMs());
   }
 
   private get hasIncarnation(): boolean {
@@ -138,15 +131,15 @@ export class AntiEntropy {
     if (!this.hasIncarnation) return;
     try {
       await scan.run(currentView()?.partitionsOf(self) ?? []);
-      if (this.task.isStopped) return;
+      if (this.job.isStopped) return;
       recovery.pruneRetired();
       await this.syncWith(this.duePeers());
-      if (this.task.isStopped) return;
+      if (this.job.isStopped) return;
       await this.deps.steps.run();
-      if (this.task.isStopped) return;
+      if (this.job.isStopped) return;
       recovery.pruneRetired();
       await recovery.restoreDamaged();
-      if (!this.task.isStopped) await this.cleanUp();
+      if (!this.job.isStopped) await this.cleanUp();
     } catch (error) {
       this.warn(error);
     }
@@ -224,7 +217,7 @@ export class AntiEntropy {
     for (const partition of view.partitionsOf(self)) {
       if (replicas.of(partition).contexts.count > 0)
         await runOrLog(logger, partition, () => this.strip(partition, endMs));
-      if (this.task.isStopped) return;
+      if (this.job.isStopped) return;
       const replica = replicas.of(partition);
       const hasLosers = !replica.dropLosers();
       const areDeletesNamed = this.nameDeletes(view, replica);
@@ -266,14 +259,14 @@ export class AntiEntropy {
   private async strip(partition: Partition, endMs: number): Promise<void> {
     const { replicas, pacer, clock } = this.deps;
     if (replicas.of(partition).sync.pull !== undefined) return;
-    const job = pacer.job(STRIP_PACE);
-    for (let keys = STRIPPED_PER_STEP; !this.task.isStopped; keys += STRIPPED_PER_STEP) {
+    const pace = pacer.job(STRIP_PACE);
+    for (let keys = STRIPPED_PER_STEP; !this.job.isStopped; keys += STRIPPED_PER_STEP) {
       const { contexts } = replicas.of(partition);
       const { count } = contexts;
       const hasMore = contexts.strip(STRIPPED_PER_STEP) >= STRIPPED_PER_STEP && keys < STRIPPED_PER_ROUND;
       const makesProgress = contexts.count > 0 && contexts.count < count;
       if (!hasMore && !(makesProgress && clock.monotonicMs() < endMs)) return;
-      await job.rest();
+      await pace.rest();
     }
   }
 }

@@ -2,8 +2,8 @@ import { ByteWriter } from '../../../core/bytes.ts';
 import { fill, versionBytes } from '../../../core/causality/container.ts';
 import type { ObjectKey, Partition } from '../../../core/ids.ts';
 import { tryStore } from '../../../platform/contracts/errors.ts';
-import type { Timer } from '../../../platform/contracts/ports.ts';
 import { CallBatcher } from '../../../platform/rpc/call-batcher.ts';
+import { BackgroundJob, DONE, type Progress } from '../../../platform/scheduling/background-job.ts';
 import type { ServingState } from '../../membership/serving-state.ts';
 import { writeBlock } from '../../replica/messages/block.ts';
 import { REPLICATE } from '../../replica/messages/replicate.ts';
@@ -26,32 +26,26 @@ const TIMEOUT_MS = 2000;
  * Until they have such a write, it is a gap in their clocks. They store every other write of the partition with a
  * context meanwhile, and once more without it later. This only saves that work: a sync brings whatever is not sent.
  */
-export class DeletePush {
+export class DeletePush extends BackgroundJob {
   private readonly keys = new Map<ObjectKey, Partition>();
   private readonly batcher: CallBatcher;
   private readonly out = new ByteWriter();
-  private timer: Timer | undefined;
-  private isStopped = false;
 
   constructor(private readonly deps: DeletePushDeps) {
+    super(deps.clock, () => this.pushAll());
     this.batcher = new CallBatcher(deps.calls, REPLICATE);
   }
 
   add(partition: Partition, key: ObjectKey): void {
-    if (this.isStopped || this.keys.size === KEYS_MAX) return;
-    if (this.keys.size === 0) this.timer = this.deps.clock.after(DELAY_MS, () => this.pushAll());
+    if (this.keys.size === KEYS_MAX) return;
+    if (this.keys.size === 0) this.wake(DELAY_MS);
     this.keys.set(key, partition);
   }
 
-  /** Call this before the store is closed. */
-  stop(): void {
-    this.isStopped = true;
-    this.timer?.cancel();
-  }
-
-  private pushAll(): void {
+  private pushAll(): Progress {
     for (const [key, partition] of this.keys) tryStore(() => this.push(partition, key));
     this.keys.clear();
+    return DONE;
   }
 
   /** The message is that of a coordinator, so only an owner that could coordinate sends it. Errors: storage-failed. */

@@ -3,12 +3,13 @@ import type { Member } from '../../../core/cluster/cluster-state.ts';
 import type { Partition } from '../../../core/ids.ts';
 import { memoized } from '../../../core/memoized.ts';
 import { tryStore } from '../../../platform/contracts/errors.ts';
+import { BackgroundJob, DONE, type Progress } from '../../../platform/scheduling/background-job.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { HintName } from '../../replica/hints/hint-store.ts';
 import type { RepairDeps } from '../repair-deps.ts';
 import { durableClocks } from './owner-clocks.ts';
 
-export type HintPruningDeps = RepairDeps<'self' | 'store' | 'hints' | 'calls' | 'clock' | 'detector'>;
+export type HintPruningDeps = RepairDeps<'self' | 'store' | 'hints' | 'calls' | 'clock' | 'detector' | 'currentView'>;
 
 /** The limits of one round. */
 const HINTS_MAX = 256;
@@ -17,25 +18,18 @@ const BYTES_MAX = 4 * 1024 * 1024;
 /**
  * Keeps the hints of busy keys from growing by a dot with every write (rule hints-list-dots). A hint may omit a dot
  * that every running owner has on disk, if there is one: anti-entropy brings it from there to the hint's target.
+ * Each wake begins one round.
  */
-export class HintPruning {
-  private isRunning = false;
-
-  constructor(private readonly deps: HintPruningDeps) {}
-
-  /** Begins a round, unless one is running. */
-  prune(view: MembershipView): void {
-    const { store, hints } = this.deps;
-    const due = this.isRunning || store.hasBacklog ? [] : hints.takeDueForPruning(HINTS_MAX, BYTES_MAX);
-    if (due.length === 0) return;
-    this.isRunning = true;
-    void this.pruneAll(view, due).finally(() => {
-      this.isRunning = false;
-    });
+export class HintPruning extends BackgroundJob {
+  constructor(private readonly deps: HintPruningDeps) {
+    super(deps.clock, () => this.prune(), { writesTo: deps.store });
   }
 
   /** A hint whose owners do not reply is due again with its next write. */
-  private async pruneAll(view: MembershipView, due: readonly HintName[]): Promise<void> {
+  private async prune(): Promise<Progress> {
+    const view = this.deps.currentView();
+    if (view === undefined) return DONE;
+    const due = this.deps.hints.takeDueForPruning(HINTS_MAX, BYTES_MAX);
     const asked = new Map<Member, Set<Partition>>();
     const witnesses = due.map((hint) => {
       const owners = this.witnessesOf(view, hint);
@@ -58,6 +52,7 @@ export class HintPruning {
       // A failed store ends the process by itself.
       if (clocks.length > 0 && clocks.length === owners.length) tryStore(() => this.deps.hints.prune(hint, clocks));
     }
+    return DONE;
   }
 
   private witnessesOf(view: MembershipView, { target, partition }: HintName): readonly Member[] {

@@ -12,8 +12,8 @@ import type { Member } from '../../../core/cluster/cluster-state.ts';
 import { holdersOf } from '../../../core/cluster/ownership-change.ts';
 import type { MemberNumber, ObjectKey } from '../../../core/ids.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
+import { BackgroundJob, idle, type Progress } from '../../../platform/scheduling/background-job.ts';
 import type { PacedJob } from '../../../platform/scheduling/pacer.ts';
-import { PeriodicTask } from '../../../platform/scheduling/periodic-task.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { ServingState } from '../../membership/serving-state.ts';
 import { predateBucket } from '../../replica/deleted-buckets.ts';
@@ -61,45 +61,46 @@ interface Target {
  * served, and with exponential backoff if the owner is overloaded. A hint is removed only when its owner has it
  * durably, and only if it has not changed since (rule hint-until-durable).
  */
-export class HintedHandoff {
+export class HintedHandoff extends BackgroundJob {
   private readonly ownerClocks: OwnerClocks;
   private pruning: HintPruning | undefined;
   private readonly targets = new Map<MemberNumber, Target>();
   /** The names of large hints that were just delivered. */
   private readonly resting = new Set<string>();
-  private readonly task: PeriodicTask;
-  private readonly job: PacedJob;
+  private readonly pace: PacedJob;
   private inFlight = 0;
   private inFlightMax = 1;
   failures = 0;
 
   constructor(private readonly deps: HintedHandoffDeps) {
+    super(deps.clock, () => this.poll());
     this.ownerClocks = new OwnerClocks(deps.calls, deps.clock);
-    this.job = deps.pacer.job(PACE);
-    this.task = new PeriodicTask(deps.clock, () => this.poll());
+    this.pace = deps.pacer.job(PACE);
   }
 
   /** Without anti-entropy, only hints can bring a write's dot to its owner, so they must keep all. */
   start(hasAntiEntropy: boolean): void {
     if (hasAntiEntropy) this.pruning = new HintPruning(this.deps);
-    this.task.runAfter(POLL_MS * this.deps.random.next());
+    this.wake(POLL_MS * this.deps.random.next());
   }
 
-  stop(): void {
-    this.task.stop();
+  override stop(): void {
+    super.stop();
+    this.pruning?.stop();
   }
 
-  private poll(): void {
+  private poll(): Progress {
     const { hints, currentView } = this.deps;
-    this.task.runAfter(hints.totals().length > 0 ? POLL_MS : IDLE_POLL_MS);
+    const next = idle(hints.totals().length > 0 ? POLL_MS : IDLE_POLL_MS);
     const view = currentView();
-    if (view === undefined) return;
+    if (view === undefined) return next;
     hints.recheck();
-    this.pruning?.prune(view);
     const totals = hints.totals();
+    if (totals.length > 0) this.pruning?.wake();
     for (const { target } of totals) this.pollTarget(view, target);
     for (const target of this.targets.keys())
       if (!totals.some((kept) => kept.target === target)) this.done(view, target);
+    return next;
   }
 
   private pollTarget(view: MembershipView, number: MemberNumber): void {
@@ -132,12 +133,12 @@ export class HintedHandoff {
   }
 
   private deliverMore(number: MemberNumber, target: Target): void {
-    if (this.task.isStopped || !target.isAvailable || this.deps.clock.monotonicMs() < target.notBeforeMs) return;
+    if (this.isStopped || !target.isAvailable || this.deps.clock.monotonicMs() < target.notBeforeMs) return;
     const { calls, hints, store } = this.deps;
     if (store.hasBacklog) return;
     this.inFlightMax = nextInFlightMax(this.inFlightMax, calls.stats().pending - this.inFlight + calls.serving);
     if (this.inFlight >= this.inFlightMax) return;
-    this.job.beginStep();
+    this.pace.beginStep();
     let known = 0;
     for (const key of hints.deliveryOrder(number)) {
       if (target.busy.has(key) || this.resting.has(hintKey(number, key))) continue;
@@ -169,7 +170,7 @@ export class HintedHandoff {
   private deliverMoreSoon(number: MemberNumber, target: Target): void {
     if (target.isResting) return;
     target.isResting = true;
-    this.deps.clock.after(this.job.endStep(), () => {
+    this.deps.clock.after(this.pace.endStep(), () => {
       target.isResting = false;
       this.deliverMore(number, target);
     });
@@ -203,7 +204,7 @@ export class HintedHandoff {
   /** A hint is sent whole, and a busy set gets the next one at once while some coordinator does not reach the target. */
   private rest(name: string, bytes: number): void {
     const restMs = Math.min(BACKOFF.maxMs, bytes / KEY_BYTES_PER_MS);
-    if (restMs < POLL_MS || this.task.isStopped) return;
+    if (restMs < POLL_MS || this.isStopped) return;
     this.resting.add(name);
     this.deps.clock.after(restMs, () => this.resting.delete(name));
   }

@@ -4,8 +4,8 @@ import { withoutExpired } from '../../../core/reduction/reduction.ts';
 import { type IsStable, LWW_FOREVER } from '../../../core/versions/kind.ts';
 import { tryStore } from '../../../platform/contracts/errors.ts';
 import type { Clock, Store } from '../../../platform/contracts/ports.ts';
-import type { PacedJob, Pacer } from '../../../platform/scheduling/pacer.ts';
-import { PeriodicTask } from '../../../platform/scheduling/periodic-task.ts';
+import { BackgroundJob, busy, idle, type Progress } from '../../../platform/scheduling/background-job.ts';
+import type { Pacer } from '../../../platform/scheduling/pacer.ts';
 import { SKEW_MS_MAX } from '../../membership/failure-detection/peer-clocks.ts';
 import type { HintStore } from '../hints/hint-store.ts';
 import type { DropConditions, Dropped, PartitionReplica } from '../partition/partition-replica.ts';
@@ -109,51 +109,41 @@ const pauseFor = (wastedMs: number): number => Math.min(PAUSE_MS_MAX, PAUSE_PER_
  * What one replica drops counts as deleted at all others. Whether it may go depends on the bucket's settings, and this
  * node's view of them may be outdated. So each sweep begins with a read of the metadata (rule drop-on-proof).
  */
-export class Expiry {
+export class Expiry extends BackgroundJob {
   private readonly expiryIndex: ExpiryIndex;
-  private readonly task: PeriodicTask;
-  private readonly job: PacedJob;
   /** The number of keys from which something was dropped, since the start. */
   dropped = 0;
   /** The time that this batch has spent on keys of which nothing could be dropped. */
   private wastedMs = 0;
-  private scheduledAtMs = 0;
+  private lastBatchMs = 0;
   private sweep: Sweep | undefined;
   private isConfirming = false;
   private tombstonesPausedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(private readonly deps: ExpiryDeps) {
+    super(deps.clock, () => this.runBatch(), { pace: deps.pacer.job(), writesTo: deps.store });
     this.expiryIndex = deps.replicas.expiryIndex;
-    this.job = deps.pacer.job();
-    this.task = new PeriodicTask(deps.clock, () => this.runBatch());
   }
 
   start(): void {
-    this.schedulePoll(POLL_MS);
+    this.lastBatchMs = this.deps.clock.monotonicMs();
+    this.wake(POLL_MS);
   }
 
-  stop(): void {
-    this.task.stop();
-  }
-
-  private schedulePoll(ms: number): void {
-    this.scheduledAtMs = this.deps.clock.monotonicMs();
-    this.task.runAfter(ms);
-  }
-
-  private runBatch(): void {
-    const keys = Math.ceil((this.deps.clock.monotonicMs() - this.scheduledAtMs) * KEYS_PER_MS);
-    this.job.beginStep();
+  private runBatch(): Progress {
+    const { clock } = this.deps;
+    const keys = Math.ceil((clock.monotonicMs() - this.lastBatchMs) * KEYS_PER_MS);
     this.wastedMs = 0;
     // If the disk cannot be read at the moment, the next poll tries again.
-    const nextMs = tryStore(() => this.poll(Math.min(BATCH_KEYS_MAX, keys))) ? NEXT_BATCH_MS : POLL_MS;
-    this.schedulePoll(this.job.endStep(Math.max(nextMs, pauseFor(this.wastedMs))));
+    const hasMore = tryStore(() => this.poll(Math.min(BATCH_KEYS_MAX, keys)));
+    this.lastBatchMs = clock.monotonicMs();
+    const pauseMs = pauseFor(this.wastedMs);
+    return hasMore ? busy(Math.max(NEXT_BATCH_MS, pauseMs)) : idle(Math.max(POLL_MS, pauseMs));
   }
 
   /** Returns true if more than `keysMax` keys may be due. */
   private poll(keysMax: number): boolean {
     this.deps.lateExpiry?.poll();
-    if (this.deps.store.hasBacklog) return true;
     // Counting drops nothing, so it need not wait until this node trusts its time.
     const isCounting = this.deps.retained.countNext(keysMax);
     const nowMs = this.deps.nowMs();

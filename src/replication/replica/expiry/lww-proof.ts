@@ -1,7 +1,7 @@
 import { NO_TIMESTAMP, type Timestamp, timestampAt } from '../../../core/causality/timestamp.ts';
 import { bucketOf, type ObjectKey } from '../../../core/ids.ts';
 import type { Clock } from '../../../platform/contracts/ports.ts';
-import { PeriodicTask } from '../../../platform/scheduling/periodic-task.ts';
+import { BackgroundJob, DONE } from '../../../platform/scheduling/background-job.ts';
 import { SKEW_MS_MAX } from '../../membership/failure-detection/peer-clocks.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
 import type { HybridClock } from '../hybrid-clock.ts';
@@ -27,13 +27,15 @@ export const PROOF_DELAY_MS = { normal: 500, urgent: 10 } as const;
  * or cut off. So it takes a timestamp, and then reads the metadata. If the bucket still uses LWW, any change comes after
  * that timestamp. Reads are made only while some key has a loser.
  */
-export class LwwProof {
-  private readonly task: PeriodicTask;
+export class LwwProof extends BackgroundJob {
   private latest = { timestamp: NO_TIMESTAMP, begunMs: 0 };
-  private dueMs = Number.POSITIVE_INFINITY;
 
   constructor(private readonly deps: LwwProofDeps) {
-    this.task = new PeriodicTask(deps.clock, () => void this.read());
+    super(deps.clock, () => {
+      // A slow read must not delay the next one.
+      void this.read();
+      return DONE;
+    });
   }
 
   /** A sibling of the key may be dropped if it loses to a version with this timestamp, or an earlier one. */
@@ -48,20 +50,12 @@ export class LwwProof {
 
   /** Asks for a proof that includes the versions that this node has now. A read that fails is not repeated. */
   request(priority: keyof typeof PROOF_DELAY_MS): void {
-    const dueMs = this.deps.clock.monotonicMs() + PROOF_DELAY_MS[priority];
-    if (dueMs >= this.dueMs) return;
-    this.dueMs = dueMs;
-    this.task.runAfter(PROOF_DELAY_MS[priority]);
-  }
-
-  stop(): void {
-    this.task.stop();
+    this.wake(PROOF_DELAY_MS[priority]);
   }
 
   private async read(): Promise<void> {
     const { clock, hlc, confirmView } = this.deps;
     const read = { timestamp: hlc.next(NO_TIMESTAMP), begunMs: clock.monotonicMs() };
-    this.dueMs = Number.POSITIVE_INFINITY;
     if ((await confirmView()) && read.begunMs > this.latest.begunMs) this.latest = read;
   }
 }
