@@ -1,5 +1,5 @@
 import { Semaphore, type Work } from '../../core/semaphore.ts';
-import { announcedTimeoutMs } from '../../platform/contracts/sharing.ts';
+import { announcedTimeoutMs } from '../../core/sharing.ts';
 import { ConnectionPool } from '../http/connection-pool.ts';
 import type { ResponseHead } from '../http/http-response.ts';
 import { HealthProbe } from '../routing/health-probe.ts';

@@ -9,7 +9,7 @@
  */
 
 import { memoized } from '../../core/memoized.ts';
-import { SHARED_BYTES_MAX, SHARED_CALLS_MAX } from '../../platform/contracts/sharing.ts';
+import { SHARED_BYTES_MAX, SHARED_CALLS_MAX } from '../../core/sharing.ts';
 import type { ReadOptions } from '../calls/call-options.ts';
 import type { AfterSharing, SentOptions } from '../calls/client-calls.ts';
 import { checkBucketAndKey } from '../calls/object-path.ts';

@@ -10,7 +10,7 @@
 
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { Timer } from '../../../platform/contracts/ports.ts';
-import { SHARED_BYTES_MAX, SHARED_CALLS_MAX } from '../../../platform/contracts/sharing.ts';
+import { SHARED_BYTES_MAX, SHARED_CALLS_MAX } from '../../../core/sharing.ts';
 import { costOfBytes, keyDemand, sharedDemand } from '../../serving/admission/demand.ts';
 import { bucketTtlHeaders } from '../data/kv-response.ts';
 import { collectBody } from '../request/request-body.ts';
