@@ -1,16 +1,18 @@
 /** An owner's part of a listing. */
 
 import type { NodeId, Partition } from '../../core/ids.ts';
+import { ASCENDING } from '../../core/key-order.ts';
 import { cutPage, inKeyOrder, laggingSources } from '../../core/key-page.ts';
 import { bucketOfRange } from '../../core/key-range.ts';
 import { sum } from '../../core/lists.ts';
 import { defineMethod } from '../../platform/rpc/method.ts';
-import type { CoordinatorDeps } from '../../replication/coordinator/coordinator-deps.ts';
+import { type CoordinatorDeps, requireView } from '../../replication/coordinator/coordinator-deps.ts';
 import type { OwnerMethod, OwnerQueries } from '../../replication/coordinator/queries/owner-queries.ts';
 import { IndexScan } from './index/index-scan.ts';
 import type { KeyIndexes } from './index/key-indexes.ts';
 import { type KeySource, SCAN_BYTES, type ScannedKey, SPREAD } from './key-source.ts';
 import {
+  hasContainers,
   isSmallPage,
   type ListRequest,
   type OwnedPage,
@@ -75,6 +77,8 @@ export async function fetchPage(
 const EVEN_ROUNDS = 3;
 /** A walk of at most so many partitions is short work, if its page is small. */
 const FEW_PARTITIONS_MAX = 8;
+/** To pass so many keys of an index costs less than to begin and end the scan of one partition. */
+const PASSED_KEYS_PER_SCAN = 256;
 
 /** Lists this node's keys in some of its partitions. Errors: conflict (as `Ownership.check`), storage-failed, overloaded. */
 export async function scanOwned(
@@ -91,7 +95,7 @@ export async function scanOwned(
   return start === undefined ? mergeSources(deps, request, pace, indexes) : inTurn(deps, request, start, pace, indexes);
 }
 
-/** Lists one partition after another. If all keys fit into the page, the index finds them without a scan of each. */
+/** Lists one partition after another. Where they have few keys, the index finds those without a scan of each. */
 async function inTurn(
   deps: CoordinatorDeps,
   request: ListRequest,
@@ -102,20 +106,31 @@ async function inTurn(
   const { partitions, range, limit, listed } = request;
   const bucket = indexedBucketOf(request);
   const index = bucket === undefined || start.boundary !== range.from ? undefined : indexes?.ifReady(bucket);
-  if (index?.fitsIntoPage(range, limit, listed)) {
-    const all = await mergeSources(deps, request, pace, indexes);
-    if (all.next === undefined) return { ...all, entries: all.entries.toSorted((a, b) => a.partition - b.partition) };
+  const isPassed = index !== undefined && isCheaperToPass(index.size, request);
+  if (isPassed || index?.fitsIntoPage(range, limit, listed)) {
+    // The partitions are chosen to have somewhat more keys than the page.
+    const all = await mergeSources(deps, isPassed ? { ...request, limit: 2 * limit } : request, pace, indexes);
+    if (all.next === undefined) return firstInTurn(all, limit);
   }
   const page = await new PartitionWalk(deps, request, pace).pageFrom(start);
-  // Only a walk that finds little in many partitions counts towards an index.
-  if (
-    bucket !== undefined &&
-    page.next === undefined &&
-    partitions.length > FEW_PARTITIONS_MAX &&
-    2 * page.entries.length < limit
-  )
+  if (bucket === undefined || partitions.length <= FEW_PARTITIONS_MAX) return page;
+  // A walk counts towards an index only if that would have served it.
+  const found = page.entries.length;
+  const bucketKeys = (found / partitions.length) * requireView(deps).partitionsOf(deps.self).length;
+  if (isCheaperToPass(bucketKeys, request) || (page.next === undefined && 2 * found < limit))
     indexes?.forListing(bucket);
   return page;
+}
+
+/** Whether to pass a whole index of so many keys. Not for values: those beyond the page would be read in vain. */
+const isCheaperToPass = (keys: number, { partitions, listed }: ListRequest): boolean =>
+  !hasContainers(listed) && keys <= PASSED_KEYS_PER_SCAN * partitions.length;
+
+/** `all` has all keys of its partitions, in the order of keys. */
+function firstInTurn(all: ScannedPage, limit: number): OwnedPage {
+  const entries = all.entries.toSorted((a, b) => a.partition - b.partition);
+  const [unfitting] = entries.splice(limit);
+  return { ...all, entries, next: unfitting && ASCENDING.before(unfitting.key), nextPartition: unfitting?.partition };
 }
 
 /** Undefined if no index would help. */

@@ -115,6 +115,21 @@ it('repeated listings of a few keys scan no partition', async () => {
   expect(scans.flatMap(({ mock }) => mock.calls)).toEqual([]);
 });
 
+it.each([3, 5])(
+  'an index fills the pages of a small bucket, and ends them within a partition: %i nodes',
+  async (nodes) => {
+    const keys = numbered(300);
+    const { cluster, list, pages, inOrder } = await start(keys, { nodes, conflict: 'refuse' });
+    for (let i = 0; i < INDEX_LIMITS.listingsMin; i++) await list({ limit: 150, r: 'all' });
+    await cluster.pass(500);
+    const scans = cluster.ids.map((id) => vi.spyOn(cluster.store(id), 'scanOutlines'));
+    expect(keysIn([await list({ limit: 150 })])).toEqual(inOrder(keys).slice(0, 150));
+    // A last round may ask for a single partition, which is always scanned.
+    expect(new Set(scans.flatMap(({ mock }) => mock.calls.map(([scanned]) => scanned))).size).toBeLessThanOrEqual(1);
+    for (const limit of [50, 77, 150]) expect(keysIn(await pages({ limit }))).toEqual(inOrder(keys));
+  },
+);
+
 it('asks r owners, so it has the writes that its node has missed', async () => {
   const { cluster, list, inOrder } = await start(numbered(50));
   await cluster.stop('n3');
