@@ -1,6 +1,6 @@
+import { sharingAnnouncement } from '../../core/sharing.ts';
 import type { BackupStream } from '../../features/backups/backup-source.ts';
 import type { ChangeSource } from '../../features/backups/changes/change-source.ts';
-import { sharingAnnouncement } from '../../core/sharing.ts';
 import { TickQueue } from '../../platform/scheduling/tick-queue.ts';
 import type { Bearer } from '../serving/guard.ts';
 import type { WritePiece } from '../serving/piece-write.ts';

@@ -8,9 +8,9 @@
  *    A write is never omitted: a second attempt could undo a later write.
  */
 
+import { SHARED_BYTES_MAX, SHARED_CALLS_MAX } from '../../../core/sharing.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { Timer } from '../../../platform/contracts/ports.ts';
-import { SHARED_BYTES_MAX, SHARED_CALLS_MAX } from '../../../core/sharing.ts';
 import { costOfBytes, keyDemand, sharedDemand } from '../../serving/admission/demand.ts';
 import { bucketTtlHeaders } from '../data/kv-response.ts';
 import { collectBody } from '../request/request-body.ts';
