@@ -262,7 +262,7 @@ function isAnswer(answer: unknown): answer is Answer {
 
 function describe(request: string, answer: unknown): string {
   if (!isAnswer(answer)) return `${request} failed: ${answer}`;
-  return `${request} was answered ${answer.status}: ${answer.body.toString().slice(0, 300)}`;
+  return `${request} was answered ${answer.status}: ${answer.body.toString().slice(0, 1000)}`;
 }
 
 interface Explained {

@@ -213,7 +213,7 @@ describe('403, 404 and 405', () => {
     ['POST', '/v1/kv/b/k', 'GET, HEAD, PUT, PATCH, DELETE'],
     ['OPTIONS', '/v1/kv/b/k', 'GET, HEAD, PUT, PATCH, DELETE'],
     ['PUT', '/v1/kv/b', 'GET, HEAD, POST'],
-    ['POST', '/v1/buckets/b', 'GET, PUT, DELETE, HEAD'],
+    ['POST', '/v1/buckets/b', 'GET, PUT, PATCH, DELETE, HEAD'],
     ['POST', '/v1/buckets', 'GET, HEAD'],
     ['PUT', '/v1/cluster', 'GET, HEAD'],
     ['GET', '/v1/cluster/settings', 'PUT'],
