@@ -67,7 +67,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
     replace: 'if (false)',
     checkers: ['contents', 'convergence', 'acknowledgements', 'clocks'],
     seedsMax: 1,
-    scenario: UNSEEN,
+    scenario: 'an owner is in the middle of a comparison that takes keys from it, and a third one has them all',
   },
   {
     name: 'a full comparison goes on with a later life of the other owner',

@@ -14,6 +14,14 @@ function ask(atMs: number, key: number, node: number, what: Ask): Omit<Operation
   return { atMs, key, node, client: 0, level: 'quorum', owners: 0, timeoutMs: 300, context: 'none', ...what };
 }
 
+/** Each put gets the context of a read before it. The delete of such a value, with its context, leaves no tombstone. */
+function afterReads(puts: readonly Omit<Operation, 'id'>[]): Omit<Operation, 'id'>[] {
+  return puts.flatMap((put) => [
+    { ...put, kind: 'get', atMs: put.atMs - 100 },
+    { ...put, context: 'seen' },
+  ]);
+}
+
 function cut(atMs: number, forMs: number, links: readonly (readonly [number, number])[]): Fault {
   return { kind: 'cut', atMs, forMs, flapMs: 0, links };
 }
@@ -109,7 +117,7 @@ function toldBeforeFlush(): Plan {
     const first = 10 + TOLD_KEYS * round;
     const behind = Array.from({ length: TOLD_KEYS - 1 }, (_, i) => first + 1 + i);
     return [
-      ...[first, ...behind].map((key, i) => ask(atMs + 4 * i, key, 0, { kind: 'put', level: 'all' })),
+      ...afterReads([first, ...behind].map((key, i) => ask(atMs + 4 * i, key, 0, { kind: 'put', level: 'all' }))),
       ask(atMs + 300, first, 0, { ...ALONE, kind: 'put', context: 'seen' }),
       ...behind.map((key, i) =>
         ask(atMs + 6000 + 0.1 * i, key, 0, { ...ALONE, kind: 'delete', context: 'seen', timeoutMs: 2000 }),
@@ -188,20 +196,11 @@ function comparedInPart(): Plan {
 function deletedInPart(): Plan {
   const first = 10;
   const operations = [
-    ...requests(1100, 1100 + 5 * COMPARED_KEYS, 5, (i) => ({
-      ...{
-        kind: 'put',
-        key: first + i,
-        node: 0,
-        client: 0,
-        sloppy: false,
-        context: 'none',
-        level: 'all',
-        timeoutMs: 300,
-      },
-    })),
+    ...afterReads(
+      Array.from({ length: COMPARED_KEYS }, (_, i) => ask(1100 + 5 * i, first + i, 0, { kind: 'put', level: 'all' })),
+    ),
     ...requests(1900, 1900 + 5 * COMPARED_KEYS, 10, (i) => ({
-      ...{ ...ALONE, kind: 'delete', key: first + 2 * i, node: 0, client: 0, context: 'none' },
+      ...{ ...ALONE, kind: 'delete', key: first + 2 * i, node: 0, client: 0, context: 'seen' },
     })),
   ];
   const faults: Fault[] = [

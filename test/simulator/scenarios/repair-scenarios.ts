@@ -72,10 +72,13 @@ function putBackAfterRetirement(): Plan {
  * Some objects of the first owner are damaged that the third one has never seen, and the first looks through its disk
  * while the second, which has them, cannot be asked, or cannot tell yet: what the third holds is not all that there is.
  */
-function damagedAmongFew(meanwhile: readonly Fault[], forMs = 20_000): Plan {
+function damagedAmongFew(meanwhile: readonly Fault[], forMs = 20_000, idleMs = 0): Plan {
   const writes = requests(1100, 1500, 20, (i) => ({ kind: 'put', key: i, node: 0, sloppy: false, context: 'none' }));
-  const rots = Array.from({ length: 10 }, (_, i): Fault => ({ kind: 'rot', atMs: 2200 + i, node: 0, place: i / 10 }));
-  const faults = [apart(1000, 1399, 2, [0, 1]), ...rots, crash(2300, 0), ...meanwhile];
+  const rots = Array.from(
+    { length: 10 },
+    (_, i): Fault => ({ kind: 'rot', atMs: idleMs + 2200 + i, node: 0, place: i / 10 }),
+  );
+  const faults = [apart(1000, idleMs + 1399, 2, [0, 1]), ...rots, crash(idleMs + 2300, 0), ...meanwhile];
   const { shape, ...rest } = plan(23, forMs, writes, faults);
   return { ...rest, shape: { ...shape, hintBytes: 1 } };
 }
@@ -141,7 +144,8 @@ export const REPAIR_SCENARIOS: Scenarios = [
   ],
   [
     'objects of an owner are damaged, and the disk of who has seen them fails for a while',
-    damagedAmongFew([{ ...disk(1, 1), atMs: 2250, readErrors: 1, forMs: 16_000 }]),
+    // The second owner must no longer have these objects in memory.
+    damagedAmongFew([{ ...disk(1, 1), atMs: 42_250, readErrors: 1, forMs: 16_000 }], 60_000, 40_000),
   ],
   ['objects of an owner are damaged, of which those who stand in for the others have the rest', damagedBesideHints()],
   ['those who own nothing are cut off and write, and one of them ends meanwhile', endingWhileCutOff()],
