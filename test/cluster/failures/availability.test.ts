@@ -181,7 +181,13 @@ const CALLS: Readonly<Record<string, readonly Call[]>> = {
     ({ client }) => client.put('ordered', fresh(), 'v', { ifAbsent: true }),
     ({ client }) => client.merge('ordered', 'document', { name: 'a' }),
   ],
-  'Creating a linearizable bucket': [({ client }) => client.bucket(fresh()).configure({ conflict: 'linearizable' })],
+  'Creating a linearizable bucket': [
+    // It waits for all members until its deadline.
+    ({ cluster, token }) =>
+      new QuorateClient([cluster.url('n1')], { token, deadlineMs: 5000 })
+        .bucket(fresh())
+        .configure({ conflict: 'linearizable' }),
+  ],
   'Redis commands': ['GET old', 'INCR count', 'HSET hash a 1'].map((line) => (scene) => redis(scene, 'redis', line)),
   'The first Redis write, which creates its bucket': [(scene) => redis(scene, fresh(), 'SET k v')],
   'Changing bucket properties or tokens': [
