@@ -172,9 +172,7 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
     find: 'const actor = losers && facts.writingActor();',
     replace:
       'const actor = change.added.some((dot) => dot.actor !== facts.safeActor()) ? undefined : facts.writingActor();',
-    checkers: ['flips'],
-    seedsMax: 1,
-    scenario: 'a put is read, loses to a racing one, and the winner is deleted',
+    test: 'src/core/reduction/reconcile.test.ts',
   },
   {
     name: 'the tombstone of a loser outranks the winner',
