@@ -11,11 +11,14 @@ describe.each([3, 5])('with one of %i nodes down', (nodes) => {
 
   it.each(kinds)('%s: costs stay flat, and near those of a healthy cluster', async (name, send) => {
     const { healthy, early, late } = await countOutageCosts(nodes, send, REQUESTS);
+    const isExpiring = name.includes('expiring');
     for (const unit of ['loggedBytes', 'sentBytes'] as const) {
-      expect(late[unit], unit).toBeLessThanOrEqual(1.2 * early[unit]);
+      // Expiring keys cost less early in an outage than before it, and later about as much again.
+      const usual = isExpiring ? Math.max(early[unit], healthy[unit]) : early[unit];
+      expect(late[unit], unit).toBeLessThanOrEqual(1.2 * usual);
       expect(late[unit], unit).toBeLessThanOrEqual(3 * healthy[unit]);
     }
     // Each new key gets a hint.
-    if (!name.includes('expiring')) expect(late.recordsMax).toBeLessThanOrEqual(1.2 * early.recordsMax);
+    if (!isExpiring) expect(late.recordsMax).toBeLessThanOrEqual(1.2 * early.recordsMax);
   });
 });

@@ -29,8 +29,10 @@ async function connect(options: ClientOptions = {}): Promise<QuorateClient> {
 
 const keys = (prefix: string): string[] => Array.from({ length: 96 }, (_, i) => `${prefix}/${i}`);
 
+/** Of all nodes: the client turns to another one if the first is slow. */
 async function singleRequests(method: 'GET' | 'PUT'): Promise<number> {
-  const metrics = (await send(cluster.httpPort('n1'), '/metrics')).body.toString();
+  const responses = await Promise.all(cluster.ids.map((id) => send(cluster.httpPort(id), '/metrics')));
+  const metrics = responses.map(({ body }) => body).join('\n');
   const counts = metrics.matchAll(
     new RegExp(`requests_total\\{method="${method}",status="(?:204|300|404)"\\} (\\d+)`, 'g'),
   );
