@@ -42,7 +42,9 @@ function residuesCompared(): Plan {
       27,
       82_000,
       rounds(16, everyMs, (atMs, key) => [
-        ask(atMs + 20, key, 0, { kind: 'put' }),
+        // A delete that finds no value would leave a tombstone.
+        ...afterReads([ask(atMs - 200, key, 0, { kind: 'put', level: 'all' })]),
+        ask(atMs + 20, key, 0, { kind: 'put', context: 'seen' }),
         ask(atMs + 150, key, 1, { ...ALONE, kind: key % 2 === 0 ? 'delete' : 'put', context: 'seen' }),
       ]),
       rounds(16, everyMs, (atMs, key) => {
