@@ -10,9 +10,7 @@ export const RETIREMENT_MUTATIONS: readonly Mutation[] = [
     file: 'core/causality/retirement.js',
     find: '!others.every((dots) => equalDotSets(dots, first))',
     replace: 'false',
-    checkers: ['retirement', 'acknowledged writes', 'clocks', 'shown values', 'convergence'],
-    seedsMax: 1,
-    scenario: 'a node restarts while the first owner lacks one of its writes',
+    test: 'src/core/causality/retirement.test.ts',
   },
   {
     name: 'actors are retired though hints hold writes of them',
