@@ -6,7 +6,8 @@ import { type Ask, crash, disk, loneWrite, onFive, plan, read, requests, rounds,
  * Nobody asks for anything meanwhile: who reads at quorum from an owner that has lost a value makes the others lose it.
  */
 function damaged(isAltered: boolean): Plan {
-  const ask = (i: number): Ask => ({ kind: i % 5 === 4 ? 'delete' : 'put', level: 'all' });
+  // The first key is damaged, so it must end with a value.
+  const ask = (i: number): Ask => ({ kind: i % 5 === 3 ? 'delete' : 'put', level: 'all' });
   return plan(7, 16_000, requests(0, 3000, 20, ask), [{ kind: 'damage', atMs: 6000, node: 1, isAltered }]);
 }
 
