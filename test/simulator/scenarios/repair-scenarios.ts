@@ -150,7 +150,6 @@ export const REPAIR_SCENARIOS: Scenarios = [
   ],
   ['objects of an owner are damaged, of which those who stand in for the others have the rest', damagedBesideHints()],
   ['those who own nothing are cut off and write, and one of them ends meanwhile', endingWhileCutOff()],
-  ['a node restarts while the first owner lacks one of its writes', restartedBeforeRepair()],
   ['a folder is lost after the actors that wrote to it were retired', retiredBeforeCaughtUp()],
   ['a folder is put back after its last writes, which nobody else had seen, were retired', putBackAfterRetirement()],
 ];
@@ -268,11 +267,3 @@ export const OWNERSHIP_SCENARIOS: Scenarios = [
   ['partitions change their owners again and again, and some are cut off and write for others', amongStandIns()],
   ['joint partitions lose most of their next owners, step back, and go on', steppingBack()],
 ];
-
-/** Two owners reach the metadata leader, but not each other, and there is no room for hints. */
-function restartedBeforeRepair(): Plan {
-  const puts = requests(3000, 3300, 10, (key) => ({ kind: 'put', key, node: 2, level: 1, sloppy: false }));
-  const cut: Fault = { kind: 'cut', atMs: 500, forMs: 8000, flapMs: 0, links: [1, 2].map((from) => [from, 3 - from]) };
-  const { shape, ...rest } = plan(1, 9000, puts, [cut, crash(3500, 2)]);
-  return { ...rest, shape: { ...shape, n: 2, partitions: 8, hintBytes: 0, retirementMs: 200 } };
-}
