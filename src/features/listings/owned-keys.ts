@@ -6,7 +6,7 @@ import { cutPage, inKeyOrder, laggingSources } from '../../core/key-page.ts';
 import { bucketOfRange } from '../../core/key-range.ts';
 import { sum } from '../../core/lists.ts';
 import { defineMethod } from '../../platform/rpc/method.ts';
-import { type CoordinatorDeps, requireView } from '../../replication/coordinator/coordinator-deps.ts';
+import type { CoordinatorDeps } from '../../replication/coordinator/coordinator-deps.ts';
 import type { OwnerMethod, OwnerQueries } from '../../replication/coordinator/queries/owner-queries.ts';
 import { IndexScan } from './index/index-scan.ts';
 import type { KeyIndexes } from './index/key-indexes.ts';
@@ -113,12 +113,10 @@ async function inTurn(
     if (all.next === undefined) return firstInTurn(all, limit);
   }
   const page = await new PartitionWalk(deps, request, pace).pageFrom(start);
-  if (bucket === undefined || partitions.length <= FEW_PARTITIONS_MAX) return page;
+  if (indexes === undefined || bucket === undefined || partitions.length <= FEW_PARTITIONS_MAX) return page;
   // A walk counts towards an index only if that would have served it.
-  const found = page.entries.length;
-  const bucketKeys = (found / partitions.length) * requireView(deps).partitionsOf(deps.self).length;
-  if (isCheaperToPass(bucketKeys, request) || (page.next === undefined && 2 * found < limit))
-    indexes?.forListing(bucket);
+  const isSparse = page.next === undefined && 2 * page.entries.length < limit;
+  if (isSparse || isCheaperToPass(indexes.estimatedKeys(bucket), request)) indexes.forListing(bucket);
   return page;
 }
 

@@ -105,6 +105,13 @@ it('a short page is read from its own partitions, and builds no index', async ()
   expect(cluster.ids.flatMap((id) => cluster.node(id).indexes.of('b') ?? [])).toEqual([]);
 });
 
+it('full pages of a prefix build no index of a bucket that is too large to pass', async () => {
+  const { cluster, list } = await start([...numbered(8000), ...numbered(640, 'some')]);
+  for (let i = 0; i <= INDEX_LIMITS.listingsMin; i++)
+    expect(keysIn([await list({ prefix: 'some', limit: 150, r: 'all' })])).toHaveLength(150);
+  expect(cluster.ids.filter((id) => cluster.node(id).indexes.of('b') !== undefined)).toEqual([]);
+});
+
 it('repeated listings of a few keys scan no partition', async () => {
   const few = numbered(3, 'few');
   const { cluster, list, inOrder } = await start([...numbered(300), ...few], { conflict: 'refuse' });

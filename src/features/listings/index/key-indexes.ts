@@ -33,6 +33,7 @@ export const INDEX_LIMITS: IndexLimits = {
 const COUNTED_MAX = 1000;
 /** A new index must leave this share of the free memory, so that the next few keys do not end it. */
 const HEADROOM = 0.1;
+const SAMPLED_PARTITIONS = 8;
 
 export interface KeyIndexesDeps extends BuildDeps {
   readonly logger: Logger;
@@ -91,6 +92,13 @@ export class KeyIndexes {
     return index;
   }
 
+  /** About how many keys the bucket's index would have. Reads only the counts of a few partitions. */
+  estimatedKeys(bucket: string): number {
+    const { owned } = this;
+    const sample = owned.slice(0, SAMPLED_PARTITIONS);
+    return (this.keysIn(bucket, sample) * owned.length) / Math.max(1, sample.length);
+  }
+
   /** Call it within each commit. */
   onChanged(partition: Partition, key: ObjectKey, after: Container): void {
     const index = this.indexes.size === 0 ? undefined : this.indexes.get(bucketOf(key));
@@ -133,7 +141,7 @@ export class KeyIndexes {
 
   private create(bucket: string): void {
     const index = new BucketIndex(bucket, this.deps.currentView()?.state.ownership.length ?? 0);
-    const neededBytes = index.bytes + this.keysIn(bucket) * this.interestIn(bucket).keyBytes;
+    const neededBytes = index.bytes + this.keysIn(bucket, this.owned) * this.interestIn(bucket).keyBytes;
     if (neededBytes > (1 - HEADROOM) * (this.limits.bytesMax - this.bytes)) return this.reportTooLarge(bucket);
     this.indexes.set(bucket, index);
     this.used.add(index);
@@ -142,10 +150,13 @@ export class KeyIndexes {
     this.complete(index);
   }
 
-  private keysIn(bucket: string): number {
-    const { self, store, currentView } = this.deps;
-    const owned = currentView()?.partitionsOf(self) ?? [];
-    return sum(owned.map((partition) => tryStore(() => store.counts.of(partition, bucket).keys) ?? 0));
+  private get owned(): readonly Partition[] {
+    return this.deps.currentView()?.partitionsOf(this.deps.self) ?? [];
+  }
+
+  private keysIn(bucket: string, partitions: readonly Partition[]): number {
+    const { counts } = this.deps.store;
+    return sum(partitions.map((partition) => tryStore(() => counts.of(partition, bucket).keys) ?? 0));
   }
 
   private set(index: BucketIndex, key: ObjectKey, partition: Partition, isCandidate: boolean, dot?: Dot): void {
