@@ -102,7 +102,7 @@ function headlineTable(report: EtcdReport): Table {
       head,
       ...rates,
       [
-        `writes that fail or take over ${count(report.deadlineMs)} ms while a node hangs for ${report.freezeS} s`,
+        `share of writes that fail or take over ${count(report.deadlineMs)} ms while a node hangs for ${report.freezeS} s`,
         ...frozen,
       ],
     ],
