@@ -18,11 +18,17 @@ function reportWith(operationsPerS: number, p99Ms: number, seconds = 7): EtcdRep
   return { ...PUBLISHED, seconds, rates, greedy: [beside(p99Ms), beside(100)] };
 }
 
-it('says where Quorate loses, unless the rounds of a p99 overlap', () => {
+it('says where Quorate loses', () => {
   expect(etcdHeadline(reportWith(700, 200))).toMatch(
     /reaches 70 % \(writes\) to 70 % \(writes\) of etcd's rates.*worse .*beside a greedy client\./,
   );
   expect(etcdHeadline(reportWith(900, 100))).not.toMatch(/beside a greedy client\./);
+});
+
+it('does not let one good round hide a worse p99', () => {
+  const rounds = (...p99s: number[]) => p99s.map((p99Ms) => ({ requests: 100, failed: 0, p99Ms }));
+  expect(etcdHeadline({ ...PUBLISHED, calm: [rounds(8, 200, 300), rounds(6, 9, 10)] })).toContain('worse when healthy');
+  expect(etcdHeadline({ ...PUBLISHED, calm: [rounds(8, 9, 300), rounds(6, 9, 10)] })).not.toContain('when healthy');
 });
 
 it("says on both pages what etcd's rates are for, and has a row of linearizable writes", () => {

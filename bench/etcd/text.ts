@@ -141,14 +141,14 @@ function costTable(report: EtcdReport): Table {
   return { rows: [['', ...titles], ...rows] };
 }
 
-/** Gives the range of Quorate's share of the rates, and names each p99 that was worse in all rounds than etcd's in any. */
+/** Gives the range of Quorate's share of the rates, and names each p99 whose median is worse than all of etcd's rounds. */
 function verdictText(report: EtcdReport): string {
   const shares = rateRows(report.rates)
     .map(({ subject, own, etcd }) => ({ subject, share: (100 * median(own.rounds)) / median(etcd.rounds) }))
     .sort((a, b) => a.share - b.share)
     .map(({ subject, share }) => `${supported(share)} % (${subject})`);
   const worse = [calmRow(report), modestRow(report)]
-    .filter(({ own, etcd }) => Math.min(...own.rounds) > Math.max(...etcd.rounds))
+    .filter(({ own, etcd }) => median(own.rounds) > Math.max(...etcd.rounds))
     .map(({ subject }) => subject);
   const rates = `**Over plain HTTP, Quorate reaches ${shares[0]} to ${shares.at(-1)} of etcd's rates.**`;
   return worse.length === 0 ? rates : `${rates} Its p99 latency is worse ${worse.join(', and ')}.`;
