@@ -176,9 +176,7 @@ export const REPAIR_MUTATIONS: readonly Mutation[] = [
     file: 'replication/repair/anti-entropy/messages/compare.js',
     find: "const seen = mode === 'all versions' ? undefined : replica.sync.peer(request.from).theirs;",
     replace: 'const seen = causalClock;',
-    checkers: ['contents', 'convergence', 'clocks'],
-    seedsMax: 1,
-    scenario: PASSED,
+    test: 'src/replication/repair/anti-entropy/sync-handlers.test.ts',
   },
   {
     name: 'an exchange tells of what is not flushed',
