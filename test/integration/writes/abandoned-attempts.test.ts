@@ -19,15 +19,18 @@ import { errorOf, put, remove, valuesOf } from '../../support/requests.ts';
 
 describe.each([3, 5])('on %i nodes, a first attempt that arrives after its ttl has passed', (nodes) => {
   it.each([
-    ['counter', '', '103'],
-    ['map', 'visits', '{"visits":103}'],
-  ] as const)('does not make the older part of a %s expire', async (type, field, expected) => {
+    ['counter', 'keeps', '', '103'],
+    ['counter', 'removes', '', '103'],
+    ['map', 'keeps', 'visits', '{"visits":103}'],
+    ['map', 'removes', 'visits', '{"visits":103}'],
+  ] as const)('expires no part of a %s whose last update %s the expiry', async (type, last, field, expected) => {
     const { cluster, other, third, write, firstAttempt, call, retryElsewhere, heal, read } = await start(nodes);
     await write(third, firstAttempt(operation(type, increment(100, field), { w: 'all' })));
     await retryElsewhere(operation(type, increment(1, field), { ttlMs: 4000 }));
     await call(operation(type, increment(1, field), { ttlMs: Number.POSITIVE_INFINITY }));
     await cluster.pass(5000);
-    await write(other, firstAttempt(operation(type, increment(1, field))));
+    const expiry = last === 'removes' ? { ttlMs: Number.POSITIVE_INFINITY } : {};
+    await write(other, firstAttempt(operation(type, increment(1, field), expiry)));
     await heal();
     expect(await read()).toEqual([expected]);
   });
