@@ -61,21 +61,21 @@ export class Program {
 
   /**
    * Resolves once stdout and stderr together match. Rejects if the program ends without that, or is silent about it for
-   * too long.
+   * `patienceMs`.
    */
-  async until(pattern: RegExp): Promise<RegExpExecArray> {
+  async until(pattern: RegExp, patienceMs = PATIENCE_MS): Promise<RegExpExecArray> {
     let isLate = false;
     const limit = setTimeout(() => {
       isLate = true;
       this.wake();
-    }, PATIENCE_MS);
+    }, patienceMs);
     try {
       for (;;) {
         const output = `${this.stdout}\n${this.stderr}`;
         const match = pattern.exec(output);
         if (match !== null) return match;
         if (this.hasEnded) throw new Error(`the program ended before it said ${pattern}:\n${output}`);
-        if (isLate) throw new Error(`the program has not said ${pattern} in ${PATIENCE_MS} ms:\n${output}`);
+        if (isLate) throw new Error(`the program has not said ${pattern} in ${patienceMs} ms:\n${output}`);
         await new Promise<void>((resolve) => this.watchers.add(resolve));
       }
     } finally {

@@ -178,8 +178,7 @@ export class RealCluster {
 
   /** Waits for output, {@link ClusterOptions.patienceMs} at most. */
   says(program: Program, pattern: RegExp): Promise<RegExpExecArray> {
-    const message = (): string => `did not say ${pattern}:\n${program.stdout}${program.stderr}`;
-    return inTime(program.until(pattern), message, this.patienceMs);
+    return program.until(pattern, this.patienceMs);
   }
 
   /** Ends the nodes with `signal` and waits for it. */
@@ -268,9 +267,9 @@ export class RealCluster {
   }
 }
 
-function inTime<T>(promise: Promise<T>, message: () => string, waitMs = WAIT_MS): Promise<T> {
+function inTime<T>(promise: Promise<T>, message: () => string): Promise<T> {
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => reject(new Error(message())), waitMs);
+    const timer = setTimeout(() => reject(new Error(message())), WAIT_MS);
     promise.then(resolve, reject).finally(() => clearTimeout(timer));
   });
 }
