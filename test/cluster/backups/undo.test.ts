@@ -263,9 +263,9 @@ describe('undo', () => {
       '--url',
       cluster.url('n1'),
     ]);
-    while ((await redis.ask('LLEN long/killed')).startsWith(':0') && killed.isRunning);
+    while (!/^:[1-9]/.test(await redis.ask('LLEN long/killed')) && killed.isRunning);
     killed.child.kill('SIGKILL');
-    await cluster.end(killed);
+    expect((await cluster.end(killed)).signal, killed.stderr).toBe('SIGKILL');
     await moment();
     expect(await redis.ask('LLEN long/killed')).toMatch(/^:[1-5]?\d000\r\n/);
     expect((await undo('redis', since, until, ...options)).stdout).toContain('1 key put back, 0 deleted, 1 left alone');
