@@ -220,6 +220,15 @@ describe('a change', () => {
     expect(stderr).toMatch(/^quorate: n4 has not asked to join yet \(n5 has\): waiting for it, 30 s at most\n/);
   });
 
+  it('succeeds if the node introduces itself right after a refusal', async () => {
+    const unknown = problem(400, 'bad-body', 'Bad request body', 'id: n4 is not known');
+    const { code, changes } = await against(['join', 'n4'], {
+      GET: [CLUSTER, { ...CLUSTER, members: [...CLUSTER.members, WAITING] }],
+      'POST /plan': [unknown, { status: 204 }] as never,
+    });
+    expect([code, changes.length]).toEqual([0, 2]);
+  });
+
   it('is refused at once where the node is known', async () => {
     const rejected = problem(400, 'bad-body', 'Bad request body', 'id: n1 is no good');
     const { code, changes } = await against(['join', 'n1'], { 'POST /plan': rejected });

@@ -78,7 +78,8 @@ export function addMembershipCommands(program: Command, exitWith: ExitWith): voi
 async function stage(change: ClusterChange, options: ChangeOptions): Promise<number> {
   const client = clientOf(options);
   if (options.discard) {
-    for (const one of await expandChange(client, change)) {
+    // Staging does not alter node states, so these are the changes that were staged.
+    for (const one of changesNamed(change, (await client.cluster()).members)) {
       await client.discard(one);
       say(`no longer staged: ${describeChange(one)}`);
     }
@@ -93,11 +94,6 @@ async function stage(change: ClusterChange, options: ChangeOptions): Promise<num
   return EXIT.ok;
 }
 
-/** The per-node changes for this one. Staging does not alter node states, so the result is the same afterwards. */
-async function expandChange(client: QuorateClient, change: ClusterChange): Promise<readonly ClusterChange[]> {
-  return changesNamed(change, (await client.cluster()).members);
-}
-
 const INTRODUCTION_MS_MAX = 30_000;
 const RETRY_MS = 500;
 
@@ -106,15 +102,15 @@ async function stageOnceKnown(client: QuorateClient, change: ClusterChange): Pro
   const newcomer = change.kind === 'join' ? change.id : change.kind === 'replace' ? change.with : undefined;
   const startMs = performance.now();
   for (let tries = 1; ; tries++) {
+    // Read before the attempt, because the node may introduce itself right after a refusal.
+    const { members } = await client.cluster();
+    const isAwaited = newcomer !== undefined && !members.some(({ id }) => id === newcomer);
     try {
-      const changes = await expandChange(client, change);
+      const changes = changesNamed(change, members);
       for (const one of changes) await client.stage(one);
       return changes;
     } catch (error) {
-      const mayBeUnknown = newcomer !== undefined && hasCode(error, 'bad-body');
-      if (!mayBeUnknown || performance.now() - startMs > INTRODUCTION_MS_MAX) throw error;
-      const { members } = await client.cluster();
-      if (members.some(({ id }) => id === newcomer)) throw error;
+      if (!isAwaited || !hasCode(error, 'bad-body') || performance.now() - startMs > INTRODUCTION_MS_MAX) throw error;
       if (tries === 1) {
         const others = members.filter(({ state }) => state === 'waiting').map(({ id }) => id);
         const known = others.length === 0 ? '' : ` (${others.join(', ')} ${others.length === 1 ? 'has' : 'have'})`;
