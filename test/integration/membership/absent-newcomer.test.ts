@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
 import { nodeId } from '../../../src/core/ids.ts';
+import { sleep } from '../../../src/platform/contracts/ports.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
-import { memberOf, writeFile } from '../../support/newcomers.ts';
+import { change, memberOf, writeFile } from '../../support/newcomers.ts';
 
 it.each(['before it was started', 'while it fetches its copies'])(
   'a newcomer that is lost %s does not hold up the next one',
@@ -33,3 +34,19 @@ it.each(['before it was started', 'while it fetches its copies'])(
     ).not.toEqual([]);
   },
 );
+
+it('a newcomer that is stopped while it waits for the members reports no error', async () => {
+  const cluster = new InProcessCluster();
+  await cluster.start();
+  await cluster.crash('n3');
+  writeFile(cluster, 'n4');
+  await cluster.launch('n4');
+  const { membership } = cluster.node('n4');
+  await cluster.until(() => membership.admission !== undefined, 'n4 to wait');
+  await change(cluster, 'n1', { kind: 'join', id: nodeId('n4') });
+  await cluster.until(() => membership.metadata?.currentState !== undefined, 'n4 to know the cluster');
+  expect(memberOf(cluster, 'n4')?.grant).toBe(0);
+  await cluster.stop('n4');
+  await cluster.settle(sleep(cluster.clock, 1000));
+  expect(cluster.fatal).toEqual(new Map());
+});

@@ -31,6 +31,8 @@ export async function requestIncarnation(
   if (own === undefined) throw new FatalError(`${self} is not in the configuration`, 2);
   const addresses = { host: own.host, http: own.http, rpc: own.rpc };
   const store = folder.id;
+  // The node may have closed its store by now.
+  if (group.isStopped) return undefined;
   const { start, attempts } = await folder.beginStart();
   while (!group.isStopped) {
     try {

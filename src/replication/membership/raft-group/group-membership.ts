@@ -343,6 +343,7 @@ export class GroupMembership {
     try {
       const incarnation = await requestIncarnation(deps, group);
       if (incarnation === undefined || (!isNew && !(await latest.isLatestByRunningPeers()))) return undefined;
+      if (group.isStopped) return undefined;
       if (catchUp.isUnexamined || store.vanished.length > 0) await examine(incarnation.state);
       return group.isStopped ? undefined : incarnation;
     } finally {
