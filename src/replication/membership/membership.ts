@@ -397,7 +397,9 @@ export class Membership {
     if (incarnation === undefined) this.servingState.revoke();
     else {
       this.proposals.beginSession(incarnation.start);
-      this.peers.setMembers(incarnation.state.members, { isCurrent: true });
+      // Members can have changed since the grant, while this node waited for peers or examined its folder.
+      const { members } = this.metadata?.currentState ?? incarnation.state;
+      this.peers.setMembers(members, { isCurrent: true });
       this.servingState.setActor(incarnation.actor);
       void this.proposals.reportSelf();
     }

@@ -1,7 +1,9 @@
 import { expect, it } from 'vitest';
 import { nodeId } from '../../../src/core/ids.ts';
 import { sleep } from '../../../src/platform/contracts/ports.ts';
+import { LATEST_START } from '../../../src/replication/membership/joining/stale-folder-check.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
+import { requestMethod } from '../../support/messages.ts';
 import { change, memberOf, writeFile } from '../../support/newcomers.ts';
 
 it.each(['before it was started', 'while it fetches its copies'])(
@@ -49,4 +51,25 @@ it('a newcomer that is stopped while it waits for the members reports no error',
   await cluster.stop('n4');
   await cluster.settle(sleep(cluster.clock, 1000));
   expect(cluster.fatal).toEqual(new Map());
+});
+
+it('a member that starts during an admission reaches the newcomer', async () => {
+  const cluster = new InProcessCluster({ nodes: 5 });
+  await cluster.start();
+  await cluster.stop('n5');
+  // With its grant in hand, n5 waits some seconds for the reply of n4.
+  cluster.loses = (from, to, message) => from === 'n5' && to === 'n4' && requestMethod(message) === LATEST_START.id;
+  const grant = memberOf(cluster, 'n5')?.grant;
+  await cluster.launch('n5');
+  await cluster.until(() => memberOf(cluster, 'n5')?.grant !== grant, 'n5 to get its grant');
+  await cluster.pass(200);
+  writeFile(cluster, 'n6');
+  await cluster.launch('n6');
+  await cluster.until(() => cluster.node('n6').membership.admission !== undefined, 'n6 to wait');
+  await change(cluster, 'n1', { kind: 'join', id: nodeId('n6') });
+  await cluster.until(() => memberOf(cluster, 'n6', 'n5') !== undefined, 'n5 to know n6');
+  const { membership } = cluster.node('n5');
+  expect(membership.servingState.actor).toBeUndefined();
+  await cluster.until(() => membership.servingState.actor !== undefined, 'n5 to coordinate writes');
+  expect(membership.peers.ids).toContain('n6');
 });

@@ -14,6 +14,11 @@ export const PLANS = 'test/simulator/plans';
 /** Schedules are saved instead of seeds, because a seed draws another schedule once the generator changes. */
 export const PRODUCT_FAULTS: readonly NamedRun[] = [
   {
+    name: 'A node that started while another was admitted went back to the members at its grant, and ignored the new one.',
+    file: '185969138.json.gz',
+    failsOn: '0389a1e9',
+  },
+  {
     name: 'A node rebuilt its state file and restarted, and kept the fingerprint of a lost record of a dropped partition.',
     file: '1829359754.json.gz',
     failsOn: 'edfd832d',
