@@ -2,6 +2,7 @@
  * The mutations fit the compiled product as it is now. `npm run check` looks too: any line that changes may have one.
  */
 import { existsSync } from 'node:fs';
+import { transformSync } from 'esbuild';
 import { describe, expect, it } from 'vitest';
 import { compiledText } from './simulator/mutations/mutant.ts';
 import { isSimulated, mutated, type SimulatedMutation } from './simulator/mutations/mutation.ts';
@@ -23,6 +24,18 @@ const mutation = (change: Partial<SimulatedMutation>): SimulatedMutation => ({
   },
   ...change,
 });
+
+const KEYWORDS = new Set(
+  `break case catch class const continue default delete do else export false finally for function if import in
+  instanceof new null return super switch this throw true try typeof var void while with`.split(/\s+/),
+);
+
+/** The words of `replace` that `code` uses as variables without declaring them. `define` applies only to those. */
+function undeclaredIn(code: string, replace: string): string[] {
+  const words = (replace.match(/[a-z_]\w*/gi) ?? []).filter((word) => !(word in globalThis) && !KEYWORDS.has(word));
+  const define = Object.fromEntries(words.map((word) => [word, `UNDECLARED_${word}`]));
+  return transformSync(code, { define }).code.match(/(?<=UNDECLARED_)\w+/g) ?? [];
+}
 
 describe('a mutation', () => {
   it('replaces its text', () => {
@@ -54,7 +67,8 @@ describe('the list of mutations', () => {
   });
 
   it.each(MUTATIONS)('fits the compiled product: $name', (one) => {
-    expect(() => mutated(compiledText(one), one)).not.toThrow();
+    // A ReferenceError would fail any test, whatever the mutation is meant to break.
+    expect(undeclaredIn(mutated(compiledText(one), one), one.replace)).toEqual([]);
   });
 
   it('names tests that there are', () => {

@@ -11,6 +11,8 @@ const RETRIES = { rule: 'retries-stay-remembered', test: ABANDONED } as const;
 const MARKS = { ...RETRIES, test: 'test/integration/writes/marked-receipts.test.ts' } as const;
 const QUOTAS = { ...RETRIES, test: 'src/core/idempotency/receipts.test.ts' } as const;
 const SIMULATED = { among: 'retry plans', seedsMax: 150 } as const;
+const POLICY_LOOKUP = '(write.idempotencyKey === undefined ? UNKEYED : KEYED)[kindOf(write, isLww)]';
+const FIRST_ATTEMPT_SKIPS_READ = `{ ...${POLICY_LOOKUP}, ...(write.attempt === 'first' && { readsForReceipt: false }) }`;
 
 /** What keeps an abandoned attempt from doing harm. */
 export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
@@ -25,8 +27,8 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'the first attempt of an operation does not read for its receipt',
     file: 'replication/coordinator/write/write-policy.js',
-    find: 'holds(row[1], isKeyed)',
-    replace: "holds(row[1], isKeyed) && write.attempt !== 'first'",
+    find: POLICY_LOOKUP,
+    replace: FIRST_ATTEMPT_SKIPS_READ,
     ...FINAL,
   },
   {
@@ -273,8 +275,8 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
     name: 'in a simulation, the first attempt of an operation does not read for its receipt',
     rule: 'final-timestamps',
     file: 'replication/coordinator/write/write-policy.js',
-    find: 'holds(row[1], isKeyed)',
-    replace: "holds(row[1], isKeyed) && write.attempt !== 'first'",
+    find: POLICY_LOOKUP,
+    replace: FIRST_ATTEMPT_SKIPS_READ,
     checkers: ['lost update', 'early expiry', 'late expiry', 'exact value'],
     ...SIMULATED,
   },
