@@ -121,6 +121,11 @@ export class TestDisk {
     this.held ??= [];
   }
 
+  /** Whether a flush waits for {@link release}. */
+  get hasHeldFlush(): boolean {
+    return this.held !== undefined && this.held.length > 0;
+  }
+
   release(): void {
     const held = this.held ?? [];
     this.held = undefined;

@@ -71,5 +71,6 @@ it('a member that starts during an admission reaches the newcomer', async () => 
   const { membership } = cluster.node('n5');
   expect(membership.servingState.actor).toBeUndefined();
   await cluster.until(() => membership.servingState.actor !== undefined, 'n5 to coordinate writes');
-  expect(membership.peers.ids).toContain('n6');
+  await cluster.pass(5000);
+  expect(cluster.node('n6').membership.detector.isUp(nodeId('n5'), cluster.clock.monotonicMs())).toBe(true);
 });

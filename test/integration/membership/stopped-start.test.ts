@@ -40,7 +40,7 @@ async function stopAtFlush(cluster: InProcessCluster, id: string, flush: number)
   for (let count = 0; count < flush && !isReady(); count++) {
     disk.release();
     disk.hold();
-    await cluster.until(() => disk.held.length > 0 || isReady(), 'a flush');
+    await cluster.until(() => disk.hasHeldFlush || isReady(), 'a flush');
   }
   const wasStarting = !isReady();
   const stopped = cluster.stop(id);
