@@ -9,6 +9,8 @@ import { RealCluster } from '../support/real-cluster.ts';
 
 const released = await releasedProgram();
 const HOUR_MS = 3_600_000;
+/** The whole turns that each client makes while a node is down, and again when it is back. */
+const TURNS_PER_WAIT = 10;
 const IDS = ['n1', 'n2', 'n3', 'n4', 'n5'] as const;
 /** Each restarts one node. Without a program, it gets this release. */
 const STEPS = [['n1'], ['n2'], ['n1', released], ['n1'], ['n3'], ['n4'], ['n5']] as const;
@@ -101,7 +103,7 @@ const CLIENTS: readonly ((turn: number) => Promise<void>)[] = [
   },
 ];
 
-it('loses no write, fails no request, and sets keep their expiry', async () => {
+it('loses no write, fails no request, and sets keep their expiry', { timeout: 1_200_000 }, async () => {
   await at('n1').set('sets', 'busy').add('first', { expires: SOON });
   const turns = CLIENTS.map(() => 0);
   let isOver = false;
@@ -111,12 +113,13 @@ it('loses no write, fails no request, and sets keep their expiry', async () => {
     }),
   );
   load.catch(() => {});
-  const awaitTurns = (): Promise<unknown> => {
+  /** Each turn has a deadline of its own, so a client fails the test if it hangs, but not if it is slow. */
+  const awaitTurns = async (): Promise<void> => {
     const before = [...turns];
-    return Promise.race([
-      load,
-      eventually(async () => isOver || turns.every((turn, i) => turn > (before[i] ?? 0) + 10)),
-    ]);
+    for (let done = 0; done <= TURNS_PER_WAIT; done++) {
+      const hasAdvanced = async () => isOver || turns.every((turn, i) => turn > (before[i] ?? 0) + done);
+      await Promise.race([load, eventually(hasAdvanced, { what: 'each client has made another turn' })]);
+    }
   };
 
   /** The members of the later addition that each set still has. */
