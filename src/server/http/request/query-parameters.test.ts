@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startHttp, type TestServer } from '../../../../test/support/http-server.ts';
+import { ManualClock } from '../../../../test/support/manual-clock.ts';
 import { RecordingStore } from '../../../../test/support/memory-node-apis.ts';
 import { parseDot } from '../../../core/causality/dot.ts';
 import { DELETE } from '../../../core/key-change.ts';
@@ -8,7 +9,8 @@ import { readQuery } from './query-parameters.ts';
 const store = new RecordingStore();
 let http: TestServer;
 beforeAll(async () => {
-  http = await startHttp(store, { requestTimeoutMs: 1234 });
+  // The clock stands still: the store gets only what is left of a timeout.
+  http = await startHttp(store, { requestTimeoutMs: 1234 }, { clock: new ManualClock() });
 });
 afterAll(() => http.server.close());
 
