@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { registryEnvironment } from './registry.ts';
 
-const PREVIOUS = { version: '0.14.0', commit: '746b59af3ca8341b712cd0bef893c28c6e8c719b' };
+const PREVIOUS = { version: '0.15.0', commit: '09d9c6d4b624b2d3394dc7cbe5abc506a226f96f' };
 
 /** Vitest runs this file where it is, and `npm run faults` its compiled copy in `dist/`. */
 const ROOT = fileURLToPath(new URL(import.meta.url.endsWith('.ts') ? '../..' : '../../..', import.meta.url));

@@ -20,7 +20,7 @@ import { ERROR_CODES, type PeerError, SUBCODES } from '../contracts/errors.ts';
 
 export const ENVELOPE = { notice: 0, request: 1, reply: 2, failure: 3, due: 4 } as const;
 
-const MARKED_FORMATS = { least: 8, latest: 10 } as const;
+const MARKED_FORMATS = { least: 9, latest: 11 } as const;
 
 /** Announces the format of the sender's data folder, if it has one. */
 export function writeFormatMark(writer: ByteWriter, format: number): ByteWriter {

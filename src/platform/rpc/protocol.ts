@@ -6,13 +6,13 @@
  */
 
 /** Incremented with every release. Two nodes use the highest version that both support. */
-export const PROTOCOL_VERSION = 26;
+export const PROTOCOL_VERSION = 27;
 /** The lowest version that this release still supports, for rolling upgrades. */
-export const PROTOCOL_VERSION_MIN = 25;
+export const PROTOCOL_VERSION_MIN = 26;
 /** The first release with {@link PROTOCOL_VERSION_MIN}. Earlier ones must be upgraded to it first. */
-export const RELEASE_MIN = '0.14.0';
+export const RELEASE_MIN = '0.15.0';
 /**
  * The first version whose nodes read the latest folder format. A node with that format rejects earlier ones. This
  * changes nothing unless the previous release cannot read the format.
  */
-export const LATEST_FORMAT_VERSION = 26;
+export const LATEST_FORMAT_VERSION = 27;

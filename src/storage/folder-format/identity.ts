@@ -13,9 +13,9 @@ export interface FolderFormat {
 }
 
 /** The format of a new or migrated folder. The previous release reads it, so a node can still be downgraded. */
-export const OPENING_FORMAT = { format: 9, readFrom: '0.14.0' } as const;
+export const OPENING_FORMAT = { format: 10, readFrom: '0.15.0' } as const;
 /** The format of a folder once all members have started with this release. */
-export const LATEST_FORMAT = { format: 10, readFrom: '0.15.0' } as const;
+export const LATEST_FORMAT = { format: 11, readFrom: '0.16.0' } as const;
 
 /** The owner of a data folder. Written before the node sends anything, and again when it has joined its cluster. */
 export interface StoreIdentity extends FolderFormat {

@@ -42,8 +42,8 @@ it('a node whose release is too old is not taken for one that is down, and must 
   await shows('n3 is unreachable');
   cluster.versions.set('n3', { least: 22, latest: 23, release: '0.11.0' });
   await cluster.launch('n3');
-  const problem = 'n3 runs a release before 0.15.0, which is incompatible with this one';
-  expect((await judged(problem))?.action).toContain('Upgrade n3 to 0.15.0 first');
+  const problem = 'n3 runs a release before 0.16.0, which is incompatible with this one';
+  expect((await judged(problem))?.action).toContain('Upgrade n3 to 0.16.0 first');
   expect(problems()).toEqual([problem]);
   cluster.versions.delete('n3');
   await cluster.crash('n3');

@@ -7,7 +7,7 @@ import { InProcessCluster } from '../../support/in-process-cluster.ts';
 
 describe('the format of a restored folder', () => {
   let cluster: InProcessCluster;
-  /** Of n1, in formats 5 and 9, and of n2 in format 5. */
+  /** Of n1, in formats 5 and 11, and of n2 in format 5. */
   let before: TakenBackup;
   let after: TakenBackup;
   let other: TakenBackup;
@@ -36,11 +36,11 @@ describe('the format of a restored folder', () => {
   it('is that of its backup, and is raised when its node joins upgraded ones', async () => {
     await cluster.crash('n1');
     await restoreTo(cluster, after);
-    expect(await formatOf('n1')).toEqual([10, '0.15.0']);
+    expect(await formatOf('n1')).toEqual([11, '0.16.0']);
     await restoreTo(cluster, before);
     expect(await formatOf('n1')).toEqual([5, '0.6.0']);
     await cluster.launch('n1');
-    await cluster.until(() => identityOf('n1').format === 10, 'n1 to raise its format');
+    await cluster.until(() => identityOf('n1').format === 11, 'n1 to raise its format');
   });
 
   it('is the latest among the backups of a new cluster, because it gets data of all', async () => {
@@ -49,7 +49,7 @@ describe('the format of a restored folder', () => {
       return [await formatOf('n1'), await formatOf('n2')];
     };
     expect(await formatsFrom([before, other])).toEqual(Array(2).fill([5, '0.6.0']));
-    expect(await formatsFrom([other, after])).toEqual(Array(2).fill([10, '0.15.0']));
-    expect(await formatsFrom([after, other])).toEqual(Array(2).fill([10, '0.15.0']));
+    expect(await formatsFrom([other, after])).toEqual(Array(2).fill([11, '0.16.0']));
+    expect(await formatsFrom([after, other])).toEqual(Array(2).fill([11, '0.16.0']));
   });
 });

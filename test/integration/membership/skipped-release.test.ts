@@ -52,9 +52,9 @@ it('a node coordinates no writes while they could reach a member that is too old
     details: { outcome: 'not_applied' },
   });
   expect(cluster.node('n1').api.health().problems).toContainEqual({
-    problem: 'n3 last ran a release before 0.14.0, which would misread the writes of this one',
+    problem: 'n3 last ran a release before 0.15.0, which would misread the writes of this one',
     effect: expect.any(String),
-    action: expect.stringContaining('Start n3 with 0.14.0 or a later release'),
+    action: expect.stringContaining('Start n3 with 0.15.0 or a later release'),
   });
 
   await cluster.stop('n2');

@@ -13,12 +13,12 @@ it('a node that has not heard of the last upgrade raises its format before it st
   cluster.versions.set('n2', { ...OWN_VERSIONS, latest: PROTOCOL_VERSION_MIN });
   await cluster.start();
   const formats = () => cluster.ids.map((id) => storedIdentity(cluster.store(id))?.format);
-  expect(formats()).toEqual([9, 9, 9]);
+  expect(formats()).toEqual([10, 10, 10]);
 
   await cluster.stop('n2');
   cluster.versions.delete('n2');
   cluster.loses = (from, to, message) => [from, to].includes(nodeId('n3')) && isRaft(message);
   await cluster.start(['n2']);
   await cluster.settle(cluster.node('n2').api.keys.write({ ...put('k', 'v'), w: 'all' }));
-  expect(formats()).toEqual([10, 10, 10]);
+  expect(formats()).toEqual([11, 11, 11]);
 });

@@ -23,11 +23,11 @@ import {
 import type { TcpTransport } from './tcp-transport.ts';
 
 const [A, B] = [nodeId('a'), nodeId('b')];
-const NEXT: OwnVersions = { least: PROTOCOL_VERSION, latest: PROTOCOL_VERSION + 1, release: '0.15.0' };
-const LATER: OwnVersions = { least: PROTOCOL_VERSION + 1, latest: PROTOCOL_VERSION + 2, release: '0.16.0' };
-/** Release 0.14.0. */
-const BEFORE: OwnVersions = { least: 24, latest: 25, release: '0.13.0' };
-const TOO_OLD: OwnVersions = { least: 23, latest: 24, release: '0.12.0' };
+const NEXT: OwnVersions = { least: PROTOCOL_VERSION, latest: PROTOCOL_VERSION + 1, release: '0.16.0' };
+const LATER: OwnVersions = { least: PROTOCOL_VERSION + 1, latest: PROTOCOL_VERSION + 2, release: '0.17.0' };
+/** Release 0.15.0. */
+const BEFORE: OwnVersions = { least: 25, latest: 26, release: '0.14.0' };
+const TOO_OLD: OwnVersions = { least: 24, latest: 25, release: '0.13.0' };
 
 const started: TcpTransport[] = [];
 afterEach(async () => {
@@ -93,7 +93,7 @@ describe('this release and the ones before and after it', () => {
   it('part for good once this one requires its own version', async () => {
     const { a, b } = await pair(OWN_VERSIONS, BEFORE);
     await until(() => [a, b].every(({ logger }) => logger.lines.some(({ message }) => message === 'connected')));
-    a.transport.requireProtocol(PROTOCOL_VERSION, '0.15.0');
+    a.transport.requireProtocol(PROTOCOL_VERSION, '0.16.0');
     await until(() => a.seen.tooOld.length > 0 && b.transport.send(A, Buffer.of(1)) === 'disconnected');
     expect([a.transport.send(B, Buffer.of(1)), a.seen.received]).toEqual(['disconnected', []]);
   });

@@ -51,9 +51,9 @@ describe('the identity of a data folder', () => {
 
   it('keeps a node from starting with a folder of a later format, and says which release it needs', async () => {
     const disk = await openTestStore();
-    const identity = { ...expected, format: 11, readFrom: '0.16.0', store: 's' };
+    const identity = { ...expected, format: 12, readFrom: '0.17.0', store: 's' };
     disk.store.applyMeta([{ key: 'identity', value: pack(identity) }]);
-    const message = expect.stringContaining('install release 0.16.0 or a later one');
+    const message = expect.stringContaining('install release 0.17.0 or a later one');
     await expect(claimed(disk)).rejects.toMatchObject({ exitCode: 2, message });
   });
 });
@@ -74,22 +74,22 @@ describe('the format of a data folder', () => {
   }
 
   it.each([
-    [8, 9],
-    [9, 9],
+    [9, 10],
     [10, 10],
+    [11, 11],
   ])('with a message of format %i becomes %i, if the folder belongs to a cluster', async (announced, format) => {
     const [free, member] = [await openTestStore(), await openTestStore()];
     (await claimed(free)).onPeerFormat(announced);
     (await joined(member)).onPeerFormat(announced);
-    expect([formatOn(free), formatOn(member)]).toEqual([9, format]);
+    expect([formatOn(free), formatOn(member)]).toEqual([10, format]);
   });
 
-  it.each([2, 3, 4, 5, 6, 7, 8])('goes from %i to 9 durably when it is opened, also as a backup', async (format) => {
+  it.each([2, 3, 4, 5, 6, 7, 8, 9])('goes from %i to 10 durably when it is opened, also as a backup', async (format) => {
     for (const marks of [[], [{ key: BACKUP, value: pack({}) }]]) {
       const disk = await openTestStore();
       disk.store.applyMeta([{ key: 'identity', value: pack({ ...expected, format, store: 's' }) }, ...marks]);
       await claimed(disk);
-      expect(formatOn(await afterPowerCut(disk))).toBe(9);
+      expect(formatOn(await afterPowerCut(disk))).toBe(10);
     }
   });
 
@@ -100,15 +100,15 @@ describe('the format of a data folder', () => {
     expect(formatOn(disk)).toBe(5);
   });
 
-  it('becomes 10 only once all members have started with this release, and never goes back', async () => {
+  it('becomes 11 only once all members have started with this release, and never goes back', async () => {
     const disk = await openTestStore();
     const folder = await joined(disk);
     const formatWith = (...protocols: readonly number[]) => {
       folder.raiseFormat(stateOf(...protocols));
       return formatOn(disk);
     };
-    expect([formatWith(now, now, before), formatWith(now, now, tooOld)]).toEqual([9, 9]);
-    expect([formatWith(now, now, now), formatWith(now, now, before)]).toEqual([10, 10]);
+    expect([formatWith(now, now, before), formatWith(now, now, tooOld)]).toEqual([10, 10]);
+    expect([formatWith(now, now, now), formatWith(now, now, before)]).toEqual([11, 11]);
   });
 });
 
@@ -131,7 +131,7 @@ describe('a data folder of an earlier release', () => {
     const disk = await folderOfEarlierRelease(3);
     expect((await claimed(disk)).clusterIdentity).toEqual({ clusterId: 'first', recoveries: [] });
     const { store } = await afterPowerCut(disk);
-    const stored = { ...expected, format: 9, readFrom: '0.14.0', store: 's', clusterId: 'first', recoveries: [] };
+    const stored = { ...expected, format: 10, readFrom: '0.15.0', store: 's', clusterId: 'first', recoveries: [] };
     expect(unpack(store.meta('identity') ?? Buffer.of())).toEqual(stored);
   });
 
