@@ -16,7 +16,8 @@ import {
 import { foldDuplicates } from '../../src/core/crdt/fold-duplicates.ts';
 import { deletionOfHidden } from '../../src/core/crdt/hidden-entries.ts';
 import { mergedValues } from '../../src/core/crdt/merged-value.ts';
-import type { Operation, Step } from '../../src/core/crdt/operation.ts';
+import { type Operation, onlyRemoves, type Step } from '../../src/core/crdt/operation.ts';
+import { attemptRecordIn, ReceiptList } from '../../src/core/crdt/receipt-list.ts';
 import { mayContinue, removedSums, statesRemoved } from '../../src/core/crdt/sums.ts';
 import { winnerEndMs } from '../../src/core/races/winners.ts';
 import { lastTimestamp, reduce, visible, withoutExpired } from '../../src/core/reduction/reduction.ts';
@@ -33,23 +34,30 @@ export const assign = (field: string, value: unknown): Step => ({ kind: 'assign'
 export interface OperationOptions extends Partial<OperationContext> {
   /** Stores the receipts as release 0.5.0 did. */
   readonly hasLegacyReceipts?: boolean;
+  /**
+   * Stores what releases before folder format 10 did. Only a removal keeps the expiry, a counter has no entry for it,
+   * and receipts do not describe earlier writes.
+   */
+  readonly isBeforeFormat10?: boolean;
   /** Gives the expiry of an addition no entry of its own, as release 0.7.0 did. */
   readonly hasLegacyExpiry?: boolean;
 }
 
-/** A page of 0.5.0 has no format byte, and only the first 36 of a receipt's 44 bytes. */
-function withLegacyReceipts(sibling: Sibling): Sibling {
+const RECEIPT_BYTES = 48;
+/** The first byte of a page, which 0.5.0 lacks, and how many of a receipt's bytes it has. */
+const PAGE_OF_0_5_0 = { head: [], receiptBytes: 36 };
+const PAGE_OF_FORMAT_9 = { head: [1], receiptBytes: 44 };
+
+function withLegacyReceipts(sibling: Sibling, { head, receiptBytes }: typeof PAGE_OF_FORMAT_9): Sibling {
   if (!isReceiptPage(sibling.version)) return sibling;
   const { timestamp, expiresMs = 0 } = headOf(sibling.version);
-  const page = openCrdtEntry(sibling.version).value.rest().slice(1);
-  return {
-    ...sibling,
-    version: receiptsVersion(
-      page.filter((_, at) => at % 44 < 36),
-      timestamp,
-      expiresMs,
-    ),
-  };
+  const list = new ReceiptList(openCrdtEntry(sibling.version).value.rest());
+  const receipts = Array.from({ length: list.length }, (_, at) => list.at(at));
+  // The record of an attempt has its `begunBy` in place of an amount.
+  const older = receipts.map((one) => ({ ...one, since: one.since ?? 0, by: attemptRecordIn(one) ? 0 : one.by }));
+  const records = ReceiptList.empty().plus(older).subarray(1);
+  const page = Uint8Array.from([...head, ...records.filter((_, at) => at % RECEIPT_BYTES < receiptBytes)]);
+  return { ...sibling, version: receiptsVersion(page, timestamp, expiresMs) };
 }
 
 export interface Sent {
@@ -90,21 +98,25 @@ export class TypedCopy {
   }
 
   /** Applies the operation, and returns what the other owners are sent. */
-  operate(operation: Operation, { hasLegacyReceipts, hasLegacyExpiry, ...more }: OperationOptions = {}): Sent {
+  operate(operation: Operation, options: OperationOptions = {}): Sent {
+    const { hasLegacyReceipts, hasLegacyExpiry, isBeforeFormat10, ...more } = options;
+    const setsExpiry = (isBeforeFormat10 || hasLegacyExpiry) && !onlyRemoves(operation);
     const { copy, actor, nowMs } = this;
     const dot = this.nextDot();
     const stored = copy.stored();
     this.before = { stored, causalClock: copy.causalClock };
     const { covered, added: current } = applyOperation(stored.siblings, operation, {
-      ...{ dot, nowMs, causalClock: copy.causalClock, context: undefined, expiresMs: undefined, receipt: undefined },
+      ...{ dot, nowMs, causalClock: copy.causalClock, context: undefined, receipt: undefined },
       sums: [],
-      canKeepExpiry: !hasLegacyExpiry,
       timestamp: this.nextTimestamp(),
       continues: (earlier) => mayContinue(copy.causalClock, { actor, counter: dot.counter }, earlier),
       ...more,
+      expiresMs: more.expiresMs ?? (setsExpiry ? Number.POSITIVE_INFINITY : undefined),
     });
-    const written = hasLegacyExpiry ? current.filter((one) => !isExpiryEntry(one)) : current;
-    const added = hasLegacyReceipts ? written.map(withLegacyReceipts) : written;
+    const lacksExpiryEntry = hasLegacyExpiry || (isBeforeFormat10 && operation.type === 'counter');
+    const written = lacksExpiryEntry ? current.filter((one) => !isExpiryEntry(one)) : current;
+    const page = hasLegacyReceipts ? PAGE_OF_0_5_0 : isBeforeFormat10 && PAGE_OF_FORMAT_9;
+    const added = page ? written.map((one) => withLegacyReceipts(one, page)) : written;
     const dots = added.length === 0 ? [dot] : added.map((one) => one.dot);
     this.keep(replaceCovered(stored, copy.causalClock, covered, added), dots);
     return { change: { siblings: added, context: addDots(covered, dots) }, whole: copy.filled(), dots };

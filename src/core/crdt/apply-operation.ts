@@ -40,8 +40,6 @@ export interface OperationContext extends RemovalContext {
   readonly nowMs: number;
   /** Infinite: never. Undefined: the value keeps its expiry. */
   readonly expiresMs: number | undefined;
-  /** False before folder format 10: only removals keep the expiry then, and counters have no entry for it. */
-  readonly canKeepExpiry: boolean;
   /** Undefined if the client does not retry the operation. */
   readonly receipt: NewReceipt | undefined;
 }
@@ -78,10 +76,9 @@ export function applyOperation(
   const { type, steps } = operation;
   const { entries, receipts } = decodeEntries(effectiveEntries(siblings));
   const ofValue = entries.filter((one) => one.type === type && isValueEntry(one));
-  const isRemoval = onlyRemoves(operation);
-  const change = new DeltaBuilder(type, { entries: ofValue, receipts }, ctx, expiryOfOperation(ctx, isRemoval));
+  const change = new DeltaBuilder(type, { entries: ofValue, receipts }, ctx, expiryOfOperation(ctx));
   for (const step of steps) change.applyStep(step);
-  change.noteExpiry(isRemoval);
+  change.noteExpiry(onlyRemoves(operation));
   change.noteReceipts(steps);
   change.noteRemovedSums(entries);
   const sums = new LatestStates([...ctx.sums, ...change.counted]).all;
@@ -90,12 +87,8 @@ export function applyOperation(
   return { covered, added: change.added, sums, unseen: dotSetOf(change.unseen) };
 }
 
-function expiryOfOperation(
-  { timestamp, nowMs, expiresMs, canKeepExpiry }: OperationContext,
-  isRemoval: boolean,
-): Expiry {
-  const isKept = expiresMs === undefined && (canKeepExpiry || isRemoval);
-  const keptAtMs = isKept ? nowMs : undefined;
+function expiryOfOperation({ timestamp, nowMs, expiresMs }: OperationContext): Expiry {
+  const keptAtMs = expiresMs === undefined ? nowMs : undefined;
   return { timestamp, expiresMs: Number.isFinite(expiresMs) ? expiresMs : undefined, keptAtMs };
 }
 
@@ -177,14 +170,12 @@ class DeltaBuilder {
 
   /** Call it after all steps. */
   noteExpiry(isRemoval: boolean): void {
-    const isCounter = this.type === 'counter';
-    if (isCounter && !this.ctx.canKeepExpiry) return;
     if (setsExpiry(this.expiry)) return this.addExpiryEntry(this.expiry);
     if (this.covered.length + this.added.length === 0) return;
     const copy = expiryToCopy(this.current);
     if (copy !== undefined) this.addExpiryEntry(copy);
     // This entry only records the beginning, as the sums of a counter do.
-    if (!isRemoval && !isCounter) this.addExpiryEntry(this.expiry);
+    if (!isRemoval && this.type !== 'counter') this.addExpiryEntry(this.expiry);
   }
 
   /** A setter's entry replaces all earlier ones. One that keeps the expiry replaces only its like. */
@@ -208,16 +199,12 @@ class DeltaBuilder {
   }
 
   /** An operation that also removes what this owner lacks records no attempt: it cannot name all that it replaces. */
-  private fieldsForTwins(
-    steps: readonly Step[],
-    { standing, describesPredecessors }: NewReceipt,
-  ): readonly ReceiptFields[] {
+  private fieldsForTwins(steps: readonly Step[], { standing }: NewReceipt): readonly ReceiptFields[] {
     if (standing === undefined || steps.every(({ kind }) => kind === 'increment')) return [];
     if (standing === 'unchecked') return [UNCHECKED_FIELDS];
     const writesTwins = steps.some(({ kind }) => kind === 'add' || kind === 'assign');
     if (!writesTwins || this.removesUnseen || this.removedStates.size > 0) return [];
-    const record = recordOfAttempt(this.ctx.timestamp, this.replaced, this.before.receipts);
-    return [fieldsOfAttempt(describesPredecessors ? record : { ...record, begunBy: undefined })];
+    return [fieldsOfAttempt(recordOfAttempt(this.ctx.timestamp, this.replaced, this.before.receipts))];
   }
 
   private remove(field: string, member: string | undefined): void {

@@ -10,7 +10,7 @@ import type { Step } from './operation.ts';
 
 const RECEIPTS_END_MS = 600_000;
 
-const RECEIPT = { digest: 0, expiresMs: RECEIPTS_END_MS, standing: 'checked', describesPredecessors: true } as const;
+const RECEIPT = { digest: 0, expiresMs: RECEIPTS_END_MS, standing: 'checked' } as const;
 
 const keyed = (fingerprint: number, more: OperationOptions = {}): OperationOptions => ({
   receipt: { ...RECEIPT, fingerprint },
@@ -153,7 +153,7 @@ describe('an entry that has replaced other entries than its twin', () => {
   });
 
   it('is shown if it was written before folder format 10, since an older owner would show it', () => {
-    const old = (fingerprint: number) => ({ receipt: { ...RECEIPT, fingerprint, describesPredecessors: false } });
+    const old = (fingerprint: number) => ({ receipt: { ...RECEIPT, fingerprint }, isBeforeFormat10: true });
     expect(afterCrossedRetries(old).merged()).toEqual({ items: ['tea'] });
   });
 

@@ -15,13 +15,14 @@ class Owners {
   readonly other = new TypedCopy(actor(2));
   private names = 0;
 
-  constructor(private readonly describesPredecessors = true) {}
+  constructor(private readonly isBeforeFormat10 = false) {}
 
   /** Each of the owners applies the increment, with one `Idempotency-Key`. */
   keyed(by: number, owners: readonly TypedCopy[]): void {
-    const { describesPredecessors } = this;
-    const receipt = { fingerprint: ++this.names, digest: 0, expiresMs: RECEIPTS_END_MS, describesPredecessors };
-    for (const one of owners) one.operate({ type: 'map', steps: [increment(by, 'likes')] }, { receipt });
+    const { isBeforeFormat10 } = this;
+    const receipt = { fingerprint: ++this.names, digest: 0, expiresMs: RECEIPTS_END_MS };
+    for (const one of owners)
+      one.operate({ type: 'map', steps: [increment(by, 'likes')] }, { receipt, isBeforeFormat10 });
   }
 
   retried(by: number): void {
@@ -63,7 +64,7 @@ describe('a counter with nothing but duplicates and removed amounts', () => {
   });
 
   it('is shown as 0 if its receipts are from before folder format 10', () => {
-    expect(afterRemoval(new Owners(false)).merged()).toEqual({ likes: 0 });
+    expect(afterRemoval(new Owners(true)).merged()).toEqual({ likes: 0 });
   });
 
   it('begins again with the next increment', () => {

@@ -51,62 +51,55 @@ const outcome = (run: () => OperationDelta): unknown => {
 it('finds all that decides what an operation changes', () => {
   let found = 0;
   fc.assert(
-    fc.property(
-      changes,
-      fc.constantFrom(undefined, 1000),
-      fc.nat(10),
-      fc.boolean(),
-      (all, ttlMs, upgradeMs, isDeleted) => {
-        let container: Container = EMPTY_CONTAINER;
-        let count = 1;
-        let nowMs = 0;
-        const change = ({ by, steps, ttlMs, repeats }: Change): void => {
-          const operation: Operation = { type: 'map', steps };
-          const operator: OperationContext = {
-            dot: { actor: by, counter: count },
-            ...{
-              timestamp: (++nowMs * 1024) as Timestamp,
-              nowMs,
-              causalClock: EMPTY_DOTS,
-              context: undefined,
-              sums: [],
-            },
-            expiresMs: ttlMs === undefined ? undefined : nowMs + ttlMs,
-            canKeepExpiry: nowMs > upgradeMs,
-            continues: (earlier) => earlier.actor === by,
-            receipt: repeats ? { fingerprint: count, digest: 0, expiresMs: 1e6 } : undefined,
-          };
-          const { siblings } = container;
-          const concerned = affectedBy(siblings, operation, nowMs);
-          const whole = outcome(() => applyOperation(siblings, operation, operator));
-          if (concerned !== undefined) {
-            found++;
-            expect(outcome(() => applyOperation(concerned.siblings, operation, operator))).toEqual(whole);
-          }
-          if (typeof whole === 'string') return;
-          const { covered, added } = whole as OperationDelta;
-          const next = replaceCovered(container, EMPTY_DOTS, covered, added);
-          moveIndex(siblings, next.siblings, difference(siblings, next.siblings));
-          container = next;
-          count += added.length + 1;
+    fc.property(changes, fc.constantFrom(undefined, 1000), fc.boolean(), (all, ttlMs, isDeleted) => {
+      let container: Container = EMPTY_CONTAINER;
+      let count = 1;
+      let nowMs = 0;
+      const change = ({ by, steps, ttlMs, repeats }: Change): void => {
+        const operation: Operation = { type: 'map', steps };
+        const operator: OperationContext = {
+          dot: { actor: by, counter: count },
+          ...{
+            timestamp: (++nowMs * 1024) as Timestamp,
+            nowMs,
+            causalClock: EMPTY_DOTS,
+            context: undefined,
+            sums: [],
+          },
+          expiresMs: ttlMs === undefined ? undefined : nowMs + ttlMs,
+          continues: (earlier) => earlier.actor === by,
+          receipt: repeats ? { fingerprint: count, digest: 0, expiresMs: 1e6 } : undefined,
         };
-        const first = Array.from({ length: LONG_LIST + 10 }, (_, i) => add(`member ${i}`, 'tags'));
-        change({ by: actor(1, 1), steps: [...first, increment(1, 'visits')], ttlMs, repeats: false });
-        // A delete that has seen nothing.
-        const version = encodeVersion({
-          ...NO_CONTENT,
-          timestamp: 1025 as Timestamp,
-          expiresMs: 1e6,
-          isTombstone: true,
-          receipts: [],
-        });
-        if (isDeleted)
-          container = replaceCovered(container, EMPTY_DOTS, EMPTY_DOTS, [
-            { dot: { actor: actor(3, 1), counter: 1 }, version },
-          ]);
-        for (const one of all) change(one);
-      },
-    ),
+        const { siblings } = container;
+        const concerned = affectedBy(siblings, operation, nowMs);
+        const whole = outcome(() => applyOperation(siblings, operation, operator));
+        if (concerned !== undefined) {
+          found++;
+          expect(outcome(() => applyOperation(concerned.siblings, operation, operator))).toEqual(whole);
+        }
+        if (typeof whole === 'string') return;
+        const { covered, added } = whole as OperationDelta;
+        const next = replaceCovered(container, EMPTY_DOTS, covered, added);
+        moveIndex(siblings, next.siblings, difference(siblings, next.siblings));
+        container = next;
+        count += added.length + 1;
+      };
+      const first = Array.from({ length: LONG_LIST + 10 }, (_, i) => add(`member ${i}`, 'tags'));
+      change({ by: actor(1, 1), steps: [...first, increment(1, 'visits')], ttlMs, repeats: false });
+      // A delete that has seen nothing.
+      const version = encodeVersion({
+        ...NO_CONTENT,
+        timestamp: 1025 as Timestamp,
+        expiresMs: 1e6,
+        isTombstone: true,
+        receipts: [],
+      });
+      if (isDeleted)
+        container = replaceCovered(container, EMPTY_DOTS, EMPTY_DOTS, [
+          { dot: { actor: actor(3, 1), counter: 1 }, version },
+        ]);
+      for (const one of all) change(one);
+    }),
     { numRuns: runs(300) },
   );
   expect(found).toBeGreaterThan(runs(300));

@@ -11,7 +11,7 @@ import { orphanedExpiries } from './expiry-entry.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
 const [SOON, LATER] = [10_000, 3_600_000];
-const PREVIOUS_RELEASE = { canKeepExpiry: false };
+const OLD_RELEASE = { isBeforeFormat10: true };
 
 const threeOwners = () => [new TypedCopy(actor(1)), new TypedCopy(actor(2)), new TypedCopy(actor(3))] as const;
 const expiryAt = (copy: TypedCopy) => visibleUntilMs(copy.siblings);
@@ -32,7 +32,7 @@ describe.each<CrdtType>(['counter', 'set', 'map'])('an operation on a %s (operat
 
   describe.each([
     ['this release', {}],
-    ['the previous release', PREVIOUS_RELEASE],
+    ['a release before folder format 10', OLD_RELEASE],
   ])('after %s has set the expiry', (_, release) => {
     it('keeps it, and expires with the value', () => {
       const [one] = threeOwners();
@@ -119,16 +119,6 @@ describe.each<CrdtType>(['counter', 'set', 'map'])('an operation on a %s (operat
     expect(shownAt(one)).toEqual([2]);
   });
 
-  it('removes the expiry before folder format 10, and stores nothing that is new', () => {
-    const [one] = threeOwners();
-    update(one, 0, { expiresMs: SOON, ...PREVIOUS_RELEASE });
-    update(one, 1, PREVIOUS_RELEASE);
-    one.operate({ type, steps: type === 'counter' ? [increment(0)] : [remove('0')] }, PREVIOUS_RELEASE);
-    const { entries } = decodeEntries(one.siblings);
-    expect([expiryAt(one), entries.filter(({ keptAtMs }) => keptAtMs !== undefined)]).toEqual([NEVER, []]);
-    expect(entries.some(({ entry }) => entry.kind === 'expiry')).toBe(type !== 'counter');
-  });
-
   it('behaves as on one server, at whichever owners it is applied, also across the upgrade', () => {
     const ttlMs = fc.option(fc.constantFrom(1, 3, 20, NEVER), { nil: undefined, freq: 2 });
     const call = fc.record({ at: fc.constantFrom(0, 1, 2), pauseMs: fc.nat(4), ttlMs, drops: fc.boolean() });
@@ -141,10 +131,10 @@ describe.each<CrdtType>(['counter', 'set', 'map'])('an operation on a %s (operat
           for (const copy of copies) copy.nowMs = nowMs;
           if (drops) copies[at].dropExpired();
           if (expiresMs <= nowMs) [expiresMs, updates] = [NEVER, []];
-          const canKeepExpiry = number >= upgradeAt;
-          expiresMs = ttlMs === undefined && canKeepExpiry ? expiresMs : nowMs + (ttlMs ?? NEVER);
+          const isBeforeFormat10 = number < upgradeAt;
+          expiresMs = ttlMs === undefined && !isBeforeFormat10 ? expiresMs : nowMs + (ttlMs ?? NEVER);
           updates.push(number);
-          const sent = update(copies[at], number, { canKeepExpiry, expiresMs: ttlMs && nowMs + ttlMs });
+          const sent = update(copies[at], number, { isBeforeFormat10, expiresMs: ttlMs && nowMs + ttlMs });
           for (const copy of copies) {
             copy.take(sent);
             expect([shownAt(copy), expiryAt(copy)]).toEqual([updates, expiresMs]);

@@ -12,8 +12,6 @@ export interface NewReceipt extends Pick<OperationReceipt, 'fingerprint' | 'dige
    * write may be the late duplicate of an acknowledged one, since it has not read or does not wait for a majority.
    */
   readonly standing?: 'checked' | 'unchecked' | undefined;
-  /** Whether it has `previous` and `begunBy`, as from folder format 10 on. */
-  readonly describesPredecessors?: boolean;
 }
 
 export interface ReceiptedWrite {
@@ -32,13 +30,11 @@ export function pageWith(
   { dot, dots, timestamp, nowMs, receipt }: ReceiptedWrite,
   fields: readonly ReceiptFields[],
 ): { readonly version: Uint8Array; readonly replaced: readonly Dot[] } {
-  const { fingerprint, digest, describesPredecessors = false } = receipt;
+  const { fingerprint, digest } = receipt;
   const { counter } = dot;
   // An expired page is not continued: another owner may be folding its duplicates.
-  const hasRoom = (list: ReceiptList): boolean =>
-    !list.isFull && list.namesSums && list.namesPrevious === describesPredecessors;
   const open = pages.find(
-    ({ sibling, list, expiresMs = 0 }) => sibling.dot.actor === dot.actor && expiresMs > nowMs && hasRoom(list),
+    ({ sibling, list, expiresMs = 0 }) => sibling.dot.actor === dot.actor && expiresMs > nowMs && list.hasRoom,
   );
   const added = fields.map(({ by, field, since, previous }) => ({
     fingerprint,
@@ -52,7 +48,7 @@ export function pageWith(
   }));
   const latest = Math.max(timestamp, open?.timestamp ?? timestamp) as Timestamp;
   const expiresMs = Math.max(receipt.expiresMs, open?.expiresMs ?? 0);
-  const list = open?.list ?? ReceiptList.empty(describesPredecessors);
+  const list = open?.list ?? ReceiptList.empty();
   const version = receiptsVersion(list.plus(added), latest, expiresMs);
   return { version, replaced: open === undefined ? [] : [open.sibling.dot] };
 }

@@ -95,8 +95,8 @@ export class ReceiptList {
   private readonly recordBytes: number;
   readonly length: number;
 
-  static empty(namesPrevious: boolean): ReceiptList {
-    return new ReceiptList(Uint8Array.of(namesPrevious ? WITH_PREVIOUS : WITH_SINCE));
+  static empty(): ReceiptList {
+    return new ReceiptList(Uint8Array.of(WITH_PREVIOUS));
   }
 
   /** Errors: DecodeError. */
@@ -117,7 +117,7 @@ export class ReceiptList {
   }
 
   /** Whether its receipts can have `previous`. */
-  get namesPrevious(): boolean {
+  private get namesPrevious(): boolean {
     return this.format >= WITH_PREVIOUS;
   }
 
@@ -125,8 +125,9 @@ export class ReceiptList {
     return this.bytes.readDoubleLE(this.startOf(index));
   }
 
-  get isFull(): boolean {
-    return this.length >= PAGE_RECEIPTS;
+  /** A page of an earlier format is not extended. */
+  get hasRoom(): boolean {
+    return this.namesPrevious && this.length < PAGE_RECEIPTS;
   }
 
   private startOf(index: number): number {
@@ -178,7 +179,7 @@ export class ReceiptList {
     return false;
   }
 
-  /** The encoded list with the receipts of one more operation. Pages of 0.5.0 must not be extended. */
+  /** The encoded list with the receipts of one more operation. Only for a page that {@link hasRoom}. */
   plus(receipts: readonly (OperationReceipt & { readonly since: number })[]): Uint8Array {
     const at = this.startOf(this.firstFrom(receipts[0]?.fingerprint ?? 0));
     const end = at + receipts.length * this.recordBytes;
@@ -197,7 +198,7 @@ export class ReceiptList {
       longer.writeUInt32LE(dots, start + DOTS);
       longer.writeDoubleLE(since, start + SINCE);
       const distance = counter - previous;
-      if (this.namesPrevious) longer.writeUInt32LE(distance > DISTANCE_MAX ? 0 : distance, start + DISTANCE);
+      longer.writeUInt32LE(distance > DISTANCE_MAX ? 0 : distance, start + DISTANCE);
     }
     this.bytes.copy(longer, end, at);
     return longer;

@@ -49,11 +49,6 @@ export interface CrdtOperationsDeps {
   readonly hasFormat: (format: number) => boolean;
 }
 
-/** The first folder format in which every operation can keep the expiry. */
-const FIRST_WITH_KEPT_EXPIRY = 10;
-/** The first in which receipts describe what preceded an attempt. Older owners would drop receipts that hide an entry. */
-const FIRST_WITH_PREDECESSORS = 10;
-
 interface KeyBefore {
   readonly container: Container;
   readonly causalClock: DotSet;
@@ -90,7 +85,6 @@ export class CrdtOperations {
       timestamp,
       sums: seen,
       expiresMs: ttlMs === undefined ? undefined : expiryTimeMs(timestamp, nowMs, ttlMs),
-      canKeepExpiry: this.deps.hasFormat(FIRST_WITH_KEPT_EXPIRY),
       continues: (earlier) => mayContinue(causalClock, dot, earlier),
       receipt: this.newReceipt(write, timestamp, nowMs),
     });
@@ -130,7 +124,6 @@ export class CrdtOperations {
       digest: this.digest(write),
       expiresMs: Math.ceil(neededUntilMs / RECEIPT_EXPIRY_STEP_MS) * RECEIPT_EXPIRY_STEP_MS,
       standing: write.isUnchecked ? 'unchecked' : 'checked',
-      describesPredecessors: this.deps.hasFormat(FIRST_WITH_PREDECESSORS),
     };
   }
 
