@@ -6,7 +6,6 @@
 export const EXCUSES = {
   'all owners with the write lost their folders': "the loss of any `w - 1` nodes' data folders",
   'no majority had the delete': 'Once a majority of the owners has a delete',
-  'a delete had no rank before the upgrade': 'a put that races with a delete can still be read, and then vanish',
   'no majority had the put': 'the earlier put can win',
   'no majority had the first attempt': 'if both attempts reach a majority of the owners',
   'the write read no majority': 'if the read before either put has reached no majority',
@@ -14,8 +13,6 @@ export const EXCUSES = {
   'the write read only its zone': 'if the puts use `local_quorum` in different zones',
   'the retry read only its zone': 'With `local_quorum`, only the owners in the zone of the retry count',
   'a retry raced': "if a client's retry races its first attempt or another put",
-  'an operation removed the expiry before the upgrade': 'an operation without a `ttl` still removes the expiry',
-  'an operation was applied twice before the upgrade': 'can still bring back a removed element',
   'the later attempt replaced other entries':
     'has the later timestamp, and has replaced additions that the other has not',
   'the attempt replaced a recent write without a read': 'It has replaced an addition of the previous 2 s',

@@ -20,7 +20,7 @@ const LAYERS: readonly (readonly string[])[] = [
   ['platform/contracts'],
   ['platform/scheduling', 'platform/encoding'],
   ['platform/rpc', 'platform/system', 'platform/config', 'storage'],
-  ...within('replication', [['membership'], ['replica'], ['repair', 'upgrade'], ['coordinator', 'recovery']]),
+  ...within('replication', [['membership'], ['replica'], ['repair'], ['coordinator', 'recovery']]),
   ...within('features', [['linearizable'], ['collections'], ['listings'], ['feeds', 'buckets', 'backups']]),
   ['keys', 'admin'],
   ['client', 'server/serving'],

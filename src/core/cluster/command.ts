@@ -128,7 +128,7 @@ export interface BucketCommand {
   readonly origin: Origin;
   readonly bucket: string;
   readonly properties: PropertyChanges;
-  /** The properties that are not named stay. Default: they are reset. Proposed only with folder format 10. */
+  /** The properties that are not named stay. Default: they are reset. */
   readonly merges?: true;
   /** The HLC timestamp of the change. No write under the earlier properties has a later one. */
   readonly stamp: Timestamp;
@@ -217,7 +217,7 @@ export interface StepCommand {
   readonly hasLeft: boolean;
 }
 
-/** Replaces the list of unreachable members (rule joint-steps-back). The leader proposes it, only with folder format 10. */
+/** Replaces the list of unreachable members (rule joint-steps-back). The leader proposes it. */
 export interface UnreachableCommand {
   readonly kind: 'unreachable';
   readonly members: readonly MemberNumber[];

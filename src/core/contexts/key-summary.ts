@@ -18,7 +18,7 @@ export interface KeySummary extends ContextFacts {
   readonly latest: Timestamp;
   /** The node has the receipt of the write in question. */
   readonly hasWrite: boolean;
-  /** The write is a retry, and the node cannot tell whether it has applied an earlier attempt. Since folder format 10. */
+  /** The write is a retry, and the node cannot tell whether it has applied an earlier attempt. */
   readonly mayHaveForgotten: boolean;
   /** The node has lost data, so there may be more. It does not count towards a majority. */
   readonly isPartial: boolean;

@@ -4,7 +4,6 @@ import {
   consistencyOf,
   defaultLevel,
   lwwUntil,
-  mergedProperties,
   type PropertyChanges,
   propertiesIn,
   staysLinearizable,
@@ -25,8 +24,6 @@ import { deleteBucket, deletionWaitsFor } from './delete-bucket.ts';
 import { type FirstKeyReply, firstKeys } from './first-keys.ts';
 
 const POLL_MS = 10;
-/** The first folder format whose nodes read a command that merges properties. */
-export const FIRST_WITH_MERGES = 10;
 
 /** Bucket management: shows properties as this node's view has them, changes them, and deletes buckets. */
 export class Buckets {
@@ -87,23 +84,9 @@ export class Buckets {
 
   /** Changes the named properties. Every node merges them when it applies the command, so no other change is lost. */
   async change(bucket: string, changes: PropertyChanges, timeoutMs: number): Promise<readonly NodeId[]> {
-    const leftMs = countdown(this.deps.clock, timeoutMs);
-    // The last member may have started with this release just now.
-    if (!this.canMerge) await this.membership.refresh(timeoutMs);
-    // Legacy: release 0.14.0 reads only commands that replace all properties.
-    if (!this.canMerge) return this.replaceMerged(bucket, changes, leftMs());
     const change = { properties: changes, merges: true } as const;
-    if (changes.conflict === 'refuse') return this.changeLinearizable(bucket, change, leftMs());
-    return this.membership.proposals.changeBucket(bucket, change, leftMs());
-  }
-
-  private get canMerge(): boolean {
-    return this.membership.folder.hasFormat(FIRST_WITH_MERGES);
-  }
-
-  private replaceMerged(bucket: string, changes: PropertyChanges, timeoutMs: number): Promise<readonly NodeId[]> {
-    if (changes.conflict === null && this.isLinearizable(bucket)) throw conflictError(staysLinearizable(bucket));
-    return this.put(bucket, mergedProperties(this.ownProperties(bucket), changes), timeoutMs);
+    if (changes.conflict === 'refuse') return this.changeLinearizable(bucket, change, timeoutMs);
+    return this.membership.proposals.changeBucket(bucket, change, timeoutMs);
   }
 
   delete(bucket: string, timeoutMs: number): Promise<readonly NodeId[]> {
@@ -162,14 +145,6 @@ export class Buckets {
 
   private async convert(bucket: string, change: BucketChange, leftMs: () => number): Promise<readonly NodeId[]> {
     const { state } = requireView(this.deps);
-    const before = state.buckets.get(bucket);
-    // Legacy: without merges, a revert restores all earlier properties.
-    const [close, revert]: readonly [BucketChange, BucketChange] = this.canMerge
-      ? [
-          { ...change, merges: true },
-          { properties: {}, merges: true, stage: 'reverted' },
-        ]
-      : [change, { properties: before?.isClosed === true ? {} : propertiesIn(before) }];
     // No deletion can end between the check and the step: it needs this node's report, which is proposed later.
     const step = (next: BucketChange): Promise<readonly NodeId[]> => {
       if (mayBeDeleted(requireView(this.deps), { epoch: state.epoch, key: objectKey(bucket, '') }))
@@ -179,7 +154,7 @@ export class Buckets {
     // Checked before the first step too, because that step makes a bucket in use reject its clients.
     const inUse = await this.whyNotEmpty(bucket, leftMs);
     if (inUse !== undefined) throw inUse;
-    await step({ ...close, stage: 'closed' });
+    await step({ ...change, merges: true, stage: 'closed' });
     const found = await this.whyNotEmpty(bucket, leftMs);
     if (found === undefined)
       return step({ ...change, stage: 'opened' }).catch((error: unknown) => {
@@ -187,7 +162,7 @@ export class Buckets {
       });
     // If another node has opened the bucket, a revert would only undo its properties.
     if (await this.hasBecomeLinearizable(bucket, leftMs)) throw found;
-    await step(revert).catch((error: unknown) => {
+    await step({ properties: {}, merges: true, stage: 'reverted' }).catch((error: unknown) => {
       // The bucket is reverted, even if a member has not confirmed that in time.
       if (!(error instanceof StoreError) || error.code !== 'deadline-exceeded') throw error;
     });

@@ -10,7 +10,6 @@ import type { MembershipView } from '../../replication/membership/membership-vie
 import { LIST_CHANGES, type PartitionChanges, type PartitionPosition } from '../listings/changed-keys.ts';
 import {
   endOfPage,
-  FIRST_WITH_PARTITION_ORDER,
   inPartitionOrder,
   type Listed,
   type ListedKey,
@@ -213,13 +212,9 @@ export class ChangeQueries {
     waits: 'until late' | 'until timeout',
   ): Promise<SnapshotPage | undefined> {
     invariant(sourced[0] !== undefined, 'a page is of some snapshot');
-    const { self, hasFormat } = this.deps;
     const { partition: first, from } = sourced[0];
     const { owner, next: boundary = range.from } = from;
-    const isShared = owner === self || hasFormat(FIRST_WITH_PARTITION_ORDER);
-    const asked = isShared
-      ? sourced.filter((one) => one.from.owner === owner).map(({ partition }) => partition)
-      : [first];
+    const asked = sourced.filter((one) => one.from.owner === owner).map(({ partition }) => partition);
     const scope = inPartitionOrder(asked, range, { partition: first, boundary }, PAGE_KEYS);
     const page = await fetchPage(this.ownerQueries, owner, { ...scope, epoch: view.epoch, listed }, PAGE_MS, waits);
     if (page === undefined) return undefined;

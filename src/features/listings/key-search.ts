@@ -18,7 +18,6 @@ import { chooseWay, type ListingWay } from './listing-way.ts';
 import { fetchPage, type ListMethod, scanOwned, whenDurable } from './owned-keys.ts';
 import { byService, firstOf, type Group, groupsOf, partitionsIn } from './partition-groups.ts';
 import type { MergedPage, Round, Traversal } from './traversal/traversal.ts';
-import { FIRST_WITH_WITNESSES } from './witness.ts';
 
 export interface ListingDeps extends CoordinatorDeps {
   readonly ownerQueries: OwnerQueries;
@@ -75,7 +74,7 @@ export class KeySearch {
     this.isEventual = consistencyOf(view.state, request.bucket) === 'eventual';
     this.quorum = quorumOf(view, request);
     this.clocks = new ClockExchange(deps);
-    this.mayAskWitnesses = request.values !== false && deps.hasFormat(FIRST_WITH_WITNESSES);
+    this.mayAskWitnesses = request.values !== false;
     this.startMs = deps.clock.monotonicMs();
   }
 

@@ -73,10 +73,7 @@ export interface OwnedPage extends KeyPage<ListedKey> {
 /** The keys that an owner is asked for. */
 export type PageScope = Pick<ListRequest, 'partitions' | 'range' | 'limit' | 'order' | 'start'>;
 
-/** The first folder format whose nodes list several partitions one after another. */
-export const FIRST_WITH_PARTITION_ORDER = 10;
-
-/** Asks for partitions one after another. A single one has only one order, so the previous release can list it too. */
+/** Asks for partitions one after another. A single one has only one order, that of its keys. */
 export function inPartitionOrder(
   partitions: readonly Partition[],
   range: KeyRange,

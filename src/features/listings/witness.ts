@@ -10,9 +10,6 @@ import { hasTouch } from '../../core/causality/touch.ts';
 import { isPermanent } from '../../core/versions/encoded-version.ts';
 import type { ListedKey } from './list-request.ts';
 
-/** The first folder format whose nodes can be witnesses. */
-export const FIRST_WITH_WITNESSES = 10;
-
 /** A key with only dots takes a read. So a page of dots must not stand for a thousand large values. */
 const WITNESSED_BYTES_MAX = 4096;
 

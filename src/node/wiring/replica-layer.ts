@@ -2,7 +2,6 @@ import { NO_TIMESTAMP, type Timestamp } from '../../core/causality/timestamp.ts'
 import { consistencyOf, lwwUntil } from '../../core/cluster/bucket-properties.ts';
 import type { ObjectKey, Partition } from '../../core/ids.ts';
 import { bucketOf } from '../../core/ids.ts';
-import { FIRST_WITH_RANKED_DELETES } from '../../core/races/winners.ts';
 import { LWW_FOREVER } from '../../core/versions/kind.ts';
 import type { Calls } from '../../platform/rpc/calls.ts';
 import type { MembershipView } from '../../replication/membership/membership-view.ts';
@@ -110,7 +109,7 @@ function createReplicas({ config, ports, membership, common, nowMs }: NodeBase, 
     nowMs,
     lwwUntil: lwwUntilOf,
     lwwProof,
-    keepsWinners: (key) => common.hasFormat(FIRST_WITH_RANKED_DELETES) && hasRacingPuts(currentView(), key),
+    keepsWinners: (key) => hasRacingPuts(currentView(), key),
     isViewOutdated: () => membership.isViewOutdated,
     ownActor: () => servingState.actor,
     safeActor: () => servingState.safeActor,

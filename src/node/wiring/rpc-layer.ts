@@ -1,6 +1,5 @@
 import { epoch, type NodeId } from '../../core/ids.ts';
 import { Calls, type MessageClock } from '../../platform/rpc/calls.ts';
-import { SINGLE_WRITES } from '../../replication/upgrade/single-writes.ts';
 import type { NodeBase } from './membership-layer.ts';
 
 const NO_EPOCH = epoch(0);
@@ -15,7 +14,6 @@ export function createCalls(
     ...ports,
     hlc,
     folder: membership.folder,
-    translator: SINGLE_WRITES,
     views: {
       currentEpoch: () => membership.view?.epoch ?? NO_EPOCH,
       onLaterEpoch: (epoch) => membership.properties.onPeerEpoch(epoch),

@@ -87,6 +87,24 @@ describe('a call', () => {
     expect(a.calls.stats().pending).toBe(0);
   });
 
+  it('with writes is refused while its sender has a format without blocks', async () => {
+    const writes = defineMethod('writes', 6, { hasBlocks: true });
+    const folder = { format: 9, onPeerFormat() {} };
+    const { clock, a, b } = await pair({ folder });
+    b.calls.serve(writes, (body, request) => request.reply(body.rest()));
+    const { seen, done } = collector();
+    a.calls.call(B, writes, text('single'), 100, done('1'));
+    a.calls.call(B, ECHO, text('other'), 100, done('2'));
+    folder.format = 10;
+    a.calls.call(B, writes, text('block'), 100, done('3'));
+    clock.advance(0);
+    expect(seen).toEqual([
+      '1 refused not-ready: writes of folder format 9 cannot be read',
+      '2 reply other',
+      '3 reply block',
+    ]);
+  });
+
   it('may reuse the memory of its body at once', async () => {
     const { clock, a } = await pair();
     const { seen, done } = collector();

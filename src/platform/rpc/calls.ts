@@ -62,8 +62,6 @@ export interface CallsOptions {
   readonly hlc?: MessageClock;
   /** Every message announces the format of its sender's data folder (rule upgrade-before-data). Default: none. */
   readonly folder?: UpgradableFolder;
-  /** Default: requests have the same form in all formats. */
-  readonly translator?: Translator;
   /** For methods with an epoch. Default: their requests never wait. */
   readonly views?: ViewDeps;
   /** For methods with a key. Default: their requests never wait. */
@@ -84,15 +82,6 @@ export interface MessageClock {
   observePeer(peer: NodeId, timestamp: Timestamp): void;
 }
 
-/** Gives requests the form that the previous release knows, while the folder of their sender has an earlier format. */
-export interface Translator {
-  concerns(method: Method, senderFormat: number): boolean;
-  /** The result is valid until the next call. */
-  outgoing(method: Method, body: Uint8Array): Uint8Array;
-  /** Errors: DecodeError. */
-  incoming(method: Method, body: ByteReader): ByteReader;
-}
-
 interface UpgradableFolder {
   readonly format: number;
   onPeerFormat(format: number): void;
@@ -102,8 +91,11 @@ const NO_FOLDER: UpgradableFolder = { format: 0, onPeerFormat() {} };
 const NO_VIEWS: ViewDeps = { currentEpoch: () => epoch(0), waitForEpoch: async () => {} };
 const NO_STORE: PrefetchDeps['store'] = { isCold: false, prefetch: () => undefined, preload() {} };
 const NO_HLC: MessageClock = { last: NO_TIMESTAMP, observePeer() {} };
-/** The first folder format whose nodes act on the subcode `cold-key`. */
-const FIRST_WITH_COLD_KEYS = 10;
+/**
+ * Legacy: release 0.15.0 sends no blocks while its folder has this format. That ends with the first message of this
+ * node, so its writes are refused, and not translated.
+ */
+const FORMAT_WITHOUT_BLOCKS = 9;
 const METHODS = 256;
 const PENDING_MAX = 16_384;
 /** Larger messages get a writer of their own, so that the shared one stays small. */
@@ -171,8 +163,7 @@ export class Calls implements ReplySender {
 
   private get waits() {
     const { views = NO_VIEWS, store = NO_STORE, clock, logger } = this.options;
-    const peersKnowColdKeys = (): boolean => this.folder.format >= FIRST_WITH_COLD_KEYS;
-    return { views, store, clock, logger, isStopped: () => this.isStopped, peersKnowColdKeys };
+    return { views, store, clock, logger, isStopped: () => this.isStopped };
   }
 
   /** Registers the handler of a method's notices. */
@@ -263,11 +254,9 @@ export class Calls implements ReplySender {
     if (timeoutMs <= 0) return 'timeout';
     if (this.pending.isFull(to)) return 'full';
     const id = this.nextId++;
-    const { translator } = this.options;
-    const sent = translator?.concerns(method, this.folder.format) ? translator.outgoing(method, body) : body;
-    const writer = this.writerFor(sent);
+    const writer = this.writerFor(body);
     if (method.hasDeadline) this.writeDeadline(writer, to, timeoutMs);
-    const message = writeRequest(writer, this.nonce, id, method.id, timeoutMs, sent);
+    const message = writeRequest(writer, this.nonce, id, method.id, timeoutMs, body);
     const outcome = this.transmit(to, method.id, message);
     if (outcome !== 'sent') return outcome === 'full' ? 'full' : 'unreachable';
     this.pending.add(to, id, timeoutMs, this.timed(to, method, done), method.isLong);
@@ -329,7 +318,7 @@ export class Calls implements ReplySender {
     }
     switch (kind) {
       case ENVELOPE.request:
-        return this.onRequest(from, reader, dueMs, format ?? NO_FOLDER.format);
+        return this.onRequest(from, reader, dueMs, format);
       case ENVELOPE.reply:
       case ENVELOPE.failure:
         return this.onReply(from, reader, kind);
@@ -340,7 +329,7 @@ export class Calls implements ReplySender {
     }
   }
 
-  private onRequest(from: NodeId, reader: ByteReader, dueMs: number, format: number): void {
+  private onRequest(from: NodeId, reader: ByteReader, dueMs: number, format: number | undefined): void {
     const nonce = reader.u32();
     const id = reader.varint();
     const method = reader.u8();
@@ -354,11 +343,10 @@ export class Calls implements ReplySender {
     const [known, handler] = [this.methods.get(method), this.requests.get(method)];
     if (known === undefined || handler === undefined)
       return request.fail({ code: 'not-supported', message: `method ${method} is unknown` });
-    const { translator, logger } = this.options;
-    const whole: RequestHandler = translator?.concerns(known, format)
-      ? (body) => handler(translator.incoming(known, body), request)
-      : handler;
-    if (!runHandler(whole, request, reader, logger, known.hasDeadline ? this.servedWithDeadline : this.served)) return;
+    if (known.hasBlocks && format === FORMAT_WITHOUT_BLOCKS)
+      return request.fail({ code: 'not-ready', message: `writes of folder format ${format} cannot be read` });
+    const onServed = known.hasDeadline ? this.servedWithDeadline : this.served;
+    if (!runHandler(handler, request, reader, this.options.logger, onServed)) return;
     this.serving++;
     if (known.hasDeadline) this.servingWithDeadline++;
   }

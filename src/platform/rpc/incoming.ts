@@ -172,8 +172,6 @@ export interface PrefetchDeps {
   readonly store: Pick<Store, 'isCold' | 'prefetch' | 'preload'>;
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
   readonly isStopped: () => boolean;
-  /** False while a peer may run the previous release, which would take that subcode for a failure. */
-  readonly peersKnowColdKeys: () => boolean;
 }
 
 /**
@@ -200,13 +198,13 @@ export function awaitingKey(deps: PrefetchDeps, method: Method, handler: Request
  * with a deadline is dropped: it begins something, which its repetition would begin again.
  */
 export function afterPrefetch(
-  { clock, isStopped, peersKnowColdKeys }: PrefetchDeps,
+  { clock, isStopped }: PrefetchDeps,
   { hasDeadline, returnsColdKeys }: Method,
   prefetch: Promise<void>,
   request: IncomingRequest,
   serve: () => void | Promise<void>,
 ): Promise<void> {
-  const batch = returnsColdKeys && peersKnowColdKeys() ? request.batch : undefined;
+  const batch = returnsColdKeys ? request.batch : undefined;
   if (batch !== undefined) batch.cold ??= new ColdRequests(batch.size, clock, isStopped);
   batch?.cold?.add(request);
   return prefetch.then(() => {

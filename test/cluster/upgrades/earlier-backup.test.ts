@@ -16,8 +16,7 @@ it('dumps the backups that the release before has made, without a cluster', asyn
   for (const id of cluster.ids) await cluster.run(['backup', join(backups, id), '--url', cluster.url(id)]).finish();
   const dumps = async (...source: string[]) => {
     const all = await Promise.all(KIND_BUCKETS.map((bucket) => quorate(['dump', bucket, ...source])));
-    // The nodes of that release do not send the properties.
-    return all.map(({ stdout }) => String(stdout).replace(/,"bucket":\{[^}]*\}\}$/gm, '}'));
+    return all.map(({ stdout }) => String(stdout));
   };
   const expected = await dumps('--url', cluster.url('n1'));
   await cluster.kill();

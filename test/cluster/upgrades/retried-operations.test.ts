@@ -83,7 +83,7 @@ describe('during a rolling upgrade of five nodes', () => {
     }
   });
 
-  it('and after it, a key remembers more than 64 retries', async () => {
+  it('and after it, a key remembers many retries, also those from before', async () => {
     for (let i = 0; i < 70; i++) expect((await retry('n1', 'a', `later ${i}`)).status).toBe(204);
     for (const name of ['later 0', '0 n1']) expect((await retry('n2', 'a', name)).status).toBe(204);
     expect(await valueAtEachNode('a')).toEqual(cluster.ids.map(() => 'later 69'));

@@ -182,7 +182,7 @@ describe('a node that returns to the release before', () => {
     await write('last');
     const before = await contents('n1');
     await cluster.kill(['n1'], 'SIGTERM');
-    await cluster.says(cluster.launch('n1', cluster.file, released), /install release 0\.15\.0 or a later one/);
+    await cluster.says(cluster.launch('n1', cluster.file, released), /install release 0\.16\.0 or a later one/);
     await launch('n1');
     await expect.poll(() => contents('n1'), { timeout: 60_000 }).toEqual(before);
   });
@@ -192,7 +192,7 @@ describe('a cluster whose upgrade to the release before is unfinished', () => {
   let cluster: RealCluster;
   beforeAll(async () => {
     cluster = await RealCluster.create({ name: 'rig', timeouts: { drainNotice: '0ms' } });
-    execFileSync('tar', ['-xzf', new Map(releasedData()).get('0.13.0') ?? '', '-C', cluster.folder]);
+    execFileSync('tar', ['-xzf', new Map(releasedData()).get('0.14.0') ?? '', '-C', cluster.folder]);
     await cluster.start(['n1', 'n2'], released);
   });
   afterAll(() => cluster.remove());
@@ -207,7 +207,7 @@ describe('a cluster whose upgrade to the release before is unfinished', () => {
     expect(await drawn(['n1', 'a'], ['n2', 'b'], ['n1', 'a'])).toEqual([1, 2, 1]);
     await cluster.kill(['n1'], 'SIGTERM');
     const early = cluster.launch('n1');
-    await cluster.says(early, /coordinates no writes yet: n3 last ran a release before 0\.14\.0/);
+    await cluster.says(early, /coordinates no writes yet: n3 last ran a release before 0\.15\.0/);
 
     await cluster.start(['n3'], released);
     await cluster.says(early, /^ready n1 /m);

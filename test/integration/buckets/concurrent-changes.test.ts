@@ -2,8 +2,6 @@
 import { beforeAll, expect, it } from 'vitest';
 import type { BucketProperties, PropertyChanges } from '../../../src/core/cluster/bucket-properties.ts';
 import { sleep } from '../../../src/platform/contracts/ports.ts';
-import { PROTOCOL_VERSION_MIN } from '../../../src/platform/rpc/protocol.ts';
-import { OWN_VERSIONS } from '../../../src/platform/rpc/transport/handshake.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { errorOf, put } from '../../support/requests.ts';
 
@@ -60,22 +58,4 @@ it.each([null, 'siblings', 'lww'] as const)('a linearizable bucket refuses the c
   const error = await cluster.settle(errorOf(change('n2', bucket, { conflict, ttl: '1h' })));
   expect(error).toMatchObject({ code: 'conflict', details: { retryable: false } });
   expect(recordOf(bucket)).toEqual({ conflict: 'refuse' });
-});
-
-it('beside a member of the previous release, a change keeps the other properties without a new command', async () => {
-  const mixed = new InProcessCluster({ partitions: 2 });
-  mixed.versions.set('n3', { ...OWN_VERSIONS, latest: PROTOCOL_VERSION_MIN });
-  const merging: string[] = [];
-  mixed.loses = (from, _to, message) => {
-    if (Buffer.from(message).includes('merges')) merging.push(from);
-    return false;
-  };
-  await mixed.start();
-  const { api } = mixed.node('n1');
-  for (const changes of [{ ttl: '1h', r: 1 }, { conflict: 'refuse' }, { r: null }] as const)
-    await mixed.settle(api.changeBucket('b', changes, 5000));
-  expect(await mixed.settle(errorOf(api.changeBucket('b', { conflict: null }, 5000)))).toMatchObject({
-    code: 'conflict',
-  });
-  expect([api.ownProperties('b'), merging]).toEqual([{ ttl: '1h', conflict: 'refuse' }, []]);
 });

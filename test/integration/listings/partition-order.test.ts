@@ -4,13 +4,11 @@ import { describe, expect, it, vi } from 'vitest';
 import { compareKeys, nodeId, objectKey, partition } from '../../../src/core/ids.ts';
 import { INDEX_LIMITS } from '../../../src/features/listings/index/key-indexes.ts';
 import { PAGE_BYTES } from '../../../src/features/listings/page-values.ts';
-import { PROTOCOL_VERSION_MIN } from '../../../src/platform/rpc/protocol.ts';
-import { OWN_VERSIONS } from '../../../src/platform/rpc/transport/handshake.ts';
 import type { ListKeysRequest, ListKeysResult } from '../../../src/replication/coordinator/api.ts';
 import { scan } from '../../../src/server/redis/keys/scan.ts';
 import { redisDepsOf } from '../../support/cluster-redis.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
-import { requestMethod, requestOf } from '../../support/messages.ts';
+import { requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';
 import { errorOf, put, remove, valuesOf } from '../../support/requests.ts';
 
@@ -23,13 +21,11 @@ interface Setting {
   readonly bucket?: string;
   readonly conflict?: 'siblings' | 'refuse';
   readonly value?: string;
-  readonly isMixed?: boolean;
 }
 
 async function start(keys: readonly string[], setting: Setting = {}) {
-  const { nodes = 3, bucket = 'b', conflict = 'siblings', value = 'v', isMixed = false } = setting;
+  const { nodes = 3, bucket = 'b', conflict = 'siblings', value = 'v' } = setting;
   const cluster = new InProcessCluster({ nodes, partitions: PARTITIONS });
-  if (isMixed) cluster.versions.set('n3', { ...OWN_VERSIONS, latest: PROTOCOL_VERSION_MIN });
   await cluster.start();
   const { api } = cluster.node('n1');
   await cluster.settle(api.putBucket(bucket, { conflict }, 2000));
@@ -215,36 +211,21 @@ describe('SCAN', () => {
     return all;
   }
 
-  it.each<Setting>([{}, { nodes: 5 }, { nodes: 5, isMixed: true }])(
-    'returns whole partitions until it has COUNT keys: %o',
-    async (setting) => {
-      const keys = numbered(1100);
-      const { cluster, inOrder, partitionOf } = await start(keys, { ...setting, conflict: 'refuse' });
-      for (const [count, pattern] of [
-        [1, '*'],
-        [40, '*'],
-        [1050, '*'],
-        [5, '*77'],
-      ] as const) {
-        const all = await replies(cluster, 'COUNT', `${count}`, 'MATCH', pattern);
-        expect(all.flat()).toEqual(inOrder(keys.filter((key) => key.endsWith(pattern.slice(1)))));
-        const partitions = all.flatMap((names) => [...new Set(names.map(partitionOf))]);
-        expect(partitions).toEqual([...new Set(partitions)]);
-        expect(all.slice(0, -1).filter(({ length }) => length < count || length > count + 50)).toEqual([]);
-      }
-      expect(await replies(cluster, 'MATCH', 'k10*')).toEqual([inOrder(keys.filter((key) => key.startsWith('k10')))]);
-    },
-  );
-
-  it('sends the previous release only requests that it knows, and few for a small database', async () => {
-    const { cluster, list, inOrder } = await start(numbered(30), { conflict: 'refuse', isMixed: true });
-    const kinds: number[] = [];
-    cluster.loses = (_from, _to, message) => {
-      const request = requestOf(message);
-      if (request?.method === METHOD.list) kinds.push(request.body.varint() && request.body.u8());
-      return false;
-    };
-    expect([await replies(cluster), kinds]).toEqual([[inOrder(numbered(30))], [0]]);
-    expect((await errorOf(list())).details.field).toBe('order');
+  it.each<Setting>([{}, { nodes: 5 }])('returns whole partitions until it has COUNT keys: %o', async (setting) => {
+    const keys = numbered(1100);
+    const { cluster, inOrder, partitionOf } = await start(keys, { ...setting, conflict: 'refuse' });
+    for (const [count, pattern] of [
+      [1, '*'],
+      [40, '*'],
+      [1050, '*'],
+      [5, '*77'],
+    ] as const) {
+      const all = await replies(cluster, 'COUNT', `${count}`, 'MATCH', pattern);
+      expect(all.flat()).toEqual(inOrder(keys.filter((key) => key.endsWith(pattern.slice(1)))));
+      const partitions = all.flatMap((names) => [...new Set(names.map(partitionOf))]);
+      expect(partitions).toEqual([...new Set(partitions)]);
+      expect(all.slice(0, -1).filter(({ length }) => length < count || length > count + 50)).toEqual([]);
+    }
+    expect(await replies(cluster, 'MATCH', 'k10*')).toEqual([inOrder(keys.filter((key) => key.startsWith('k10')))]);
   });
 });

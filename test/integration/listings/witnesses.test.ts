@@ -2,8 +2,6 @@
 import { expect, it, vi } from 'vitest';
 import { nodeId, objectKey } from '../../../src/core/ids.ts';
 import { INDEX_LIMITS } from '../../../src/features/listings/index/key-indexes.ts';
-import { PROTOCOL_VERSION_MIN } from '../../../src/platform/rpc/protocol.ts';
-import { OWN_VERSIONS } from '../../../src/platform/rpc/transport/handshake.ts';
 import type { ListKeysRequest, WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { isReply, requestMethod } from '../../support/messages.ts';
@@ -129,12 +127,4 @@ it.each([
   const { list } = await start(cluster);
   for (const id of hanging) cluster.pause(id);
   expect(await list('n1', { r })).toEqual({ ...whole(), isComplete: false });
-});
-
-it('no node is asked to be a witness while one runs the previous release', async () => {
-  const cluster = clusterOf(3);
-  cluster.versions.set('n3', { ...OWN_VERSIONS, latest: PROTOCOL_VERSION_MIN });
-  const { list } = await start(cluster);
-  const seen = watch(cluster, 'n1');
-  expect([await list('n1', { r: 'all' }), seen().values]).toEqual([whole(), 2 * KEYS.length]);
 });

@@ -4,8 +4,6 @@ import type { ClusterState, StagedChange } from '../../../src/core/cluster/clust
 import { isOwnershipStable } from '../../../src/core/cluster/ownership-change.ts';
 import { nodeId } from '../../../src/core/ids.ts';
 import { invariant } from '../../../src/core/invariant.ts';
-import { PROTOCOL_VERSION_MIN } from '../../../src/platform/rpc/protocol.ts';
-import { OWN_VERSIONS } from '../../../src/platform/rpc/transport/handshake.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
 import { METHOD } from '../../support/methods.ts';
@@ -45,9 +43,8 @@ async function expectAll(values: readonly string[], r: 'quorum' | 'all'): Promis
 }
 
 /** Leaves the moving partitions joint, with all their data on the joiners: the members cannot finish their syncs. */
-async function grow({ isUpgraded = true } = {}): Promise<void> {
+async function grow(): Promise<void> {
   cluster = new InProcessCluster({ partitions: 16, zones: 1 });
-  if (!isUpgraded) cluster.versions.set('n3', { ...OWN_VERSIONS, latest: PROTOCOL_VERSION_MIN });
   await cluster.start();
   await cluster.settle(api().putBucket('linearizable', { conflict: 'refuse' }, 5000));
   await writeAll('before');
@@ -172,9 +169,9 @@ describe('when two joiners are lost', () => {
     await expectAll(['meanwhile'], 'all');
   });
 
-  it('nothing steps back while a member has the previous release, and errors name the joiners', async () => {
-    await grow({ isUpgraded: false });
-    await loseJoiners();
+  it('errors name the joiners until the partitions step back', async () => {
+    await grow();
+    for (const id of JOINERS) await cluster.crash(id);
     expect(state().unreachable).toBeUndefined();
     const { view } = cluster.node('n1').membership;
     const needsBoth = (bucket: string, key: string): boolean =>

@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { partition } from '../../../src/core/ids.ts';
 import { TIMEOUT_MS_MAX } from '../../../src/core/timeout.ts';
-import { OWN_VERSIONS } from '../../../src/platform/rpc/transport/handshake.ts';
 import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { requestMethod } from '../../support/messages.ts';
@@ -10,9 +9,8 @@ import { errorOf, get, put, remove, TOMBSTONES_GONE_MS, valuesOf } from '../../s
 
 const COPYING: readonly unknown[] = [METHOD.sync, METHOD.unchanged, METHOD.missing, METHOD.compare, METHOD.replicate];
 
-async function start(previous?: string) {
+async function start() {
   const cluster = new InProcessCluster({ nodes: 3, partitions: 1 });
-  if (previous !== undefined) cluster.versions.set(previous, { ...OWN_VERSIONS, latest: OWN_VERSIONS.latest - 1 });
   await cluster.start();
   await cluster.pass(1500);
   const write = (node: string, request: WriteRequest) => cluster.settle(cluster.node(node).api.keys.write(request));
@@ -184,13 +182,6 @@ describe('a tombstone', () => {
     await cluster.start(['n1']);
     expect(records().slice(1)).toEqual([1, 1]);
     await cluster.pass(2 * TOMBSTONES_GONE_MS);
-    expect(records()).toEqual([0, 0, 0]);
-  });
-
-  it('is not left beside the previous release', async () => {
-    const { write, records } = await start('n3');
-    await write('n1', put('k', 'v'));
-    await write('n1', remove('k', { w: 'all' }));
     expect(records()).toEqual([0, 0, 0]);
   });
 

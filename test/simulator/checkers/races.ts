@@ -72,10 +72,7 @@ class RaceChecker {
     this.simulation.tally.judged('one order', writes.length + reads.length);
     const why = whyNoOrder(writes, reads);
     if (why === undefined) return;
-    const isUnranked = ({ operation, isBeforeUpgrade }: RacingWrite): boolean =>
-      operation.kind === 'delete' && isBeforeUpgrade;
-    const excuse = writes.some(mayHaveRaced) ? 'a retry raced' : undefined;
-    this.report('one order', why, writes.some(isUnranked) ? 'a delete had no rank before the upgrade' : excuse);
+    this.report('one order', why, writes.some(mayHaveRaced) ? 'a retry raced' : undefined);
   }
 
   /** What the owners store, as a read after all others. Each drops expired values in its own time. */

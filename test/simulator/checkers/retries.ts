@@ -1,4 +1,4 @@
-import { onlyRemoves, type Step } from '../../../src/core/crdt/operation.ts';
+import type { Step } from '../../../src/core/crdt/operation.ts';
 import type { ObjectKey } from '../../../src/core/ids.ts';
 import type { Excuse } from '../excuses.ts';
 import type { Simulation } from '../simulation.ts';
@@ -72,7 +72,7 @@ class RetryChecker {
       const what = `${read.name} shows ${field} ${content}`;
       if (typeof content === 'number' ? content !== sum : !isSent)
         this.report('exact value', `${what}, which the calls do not come to`);
-      else if (content === 0) this.report('removed update', what, this.whyZero(field));
+      else if (content === 0) this.report('removed update', what);
     }
   }
 
@@ -101,10 +101,7 @@ class RetryChecker {
     const what = `${read.name} expires at ${read.expiresMs}, after ${latest.map(describeCall).join(' and ')}`;
     if (latest.every((call) => read.expiresMs < this.earliestEndMs(call))) return this.report('early expiry', what);
     if (latest.some((call) => read.expiresMs <= this.latestEndMs(call))) return;
-    const mayRemove = (call: Call): boolean =>
-      call.isBeforeUpgrade && call.operation.kind === 'change' && !onlyRemoves(call.operation);
-    const isExcused = read.expiresMs === NEVER && this.calls.some((one) => mayRemove(one) && !setsExpiry(one));
-    this.report('late expiry', what, isExcused ? 'an operation removed the expiry before the upgrade' : undefined);
+    this.report('late expiry', what);
   }
 
   private mayBeDeleted(call: Call, read: Read): boolean {
@@ -119,7 +116,7 @@ class RetryChecker {
     const follows = (one: Call): boolean =>
       one.seen === undefined ? this.precedes(setter, one) : order.precedesByClocks(setter, one);
     const isBetween = (one: Call): boolean =>
-      !one.isBeforeUpgrade && order.isDue(one, read) && follows(one) && one.acknowledgedMs < call.beganMs;
+      order.isDue(one, read) && follows(one) && one.acknowledgedMs < call.beganMs;
     return !setsExpiry(call) && this.calls.some((one) => one.operation.kind === 'delete' && isBetween(one));
   }
 
@@ -182,12 +179,6 @@ class RetryChecker {
     return this.order.untilMs(call) + (ttlMsOf(call.operation) ?? NEVER) + this.order.skewMs;
   }
 
-  private whyZero(field: string): Excuse | undefined {
-    const isOldDuplicate = ({ call, step }: Update): boolean =>
-      step.field === field && call.copies.length > 1 && call.isBeforeUpgrade;
-    return this.updates.some(isOldDuplicate) ? 'an operation was applied twice before the upgrade' : undefined;
-  }
-
   /** Why a second copy of a member or register may be shown after a removal has taken the first. */
   private whyBack({ call, step }: Update, { dots }: Read): Excuse | undefined {
     const { copies } = call;
@@ -198,7 +189,6 @@ class RetryChecker {
     const gone = copies.filter((copy) => !survivors.includes(copy));
     const isLater = (copy: Copy): boolean => gone.every(({ timestampMs }) => timestampMs <= copy.timestampMs);
     if (survivors.filter(differs).some(isLater)) return 'the later attempt replaced other entries';
-    if (survivors.some(differs) && call.isBeforeUpgrade) return 'an operation was applied twice before the upgrade';
     if (survivors.some(differs) && this.mayReplaceUnread(call))
       return 'the attempt replaced a recent write without a read';
     if (survivors.some(({ sinceMs }) => copies.some(({ timestampMs }) => sinceMs > timestampMs)))
@@ -214,7 +204,7 @@ class RetryChecker {
     const { order } = this;
     const fields = new Set(call.operation.steps.map(({ field }) => field));
     const isUnread = (other: Call): boolean =>
-      other.operation.headers === 'none' || other.isBeforeUpgrade || other.copies.some((copy) => copy.awaitsRemoved);
+      other.operation.headers === 'none' || other.copies.some((copy) => copy.awaitsRemoved);
     const isRecent = (other: Call): boolean =>
       other.beganMs <= (call.copies.at(-1)?.atMs ?? 0) &&
       order.untilMs(other) + RECENT_MS + order.skewMs > call.beganMs;

@@ -54,8 +54,8 @@ export const INDEX_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a page by partition goes on beyond the end of an owner that has more keys',
     file: 'features/listings/traversal/by-partition.js',
-    find: 'next: cut ?? this.startOf(end)',
-    replace: 'next: this.startOf(end)',
+    find: 'next: cut ?? this.startOf(',
+    replace: 'next: this.startOf(',
     rule: RULE,
     test: 'test/integration/listings/partition-order.test.ts',
   },

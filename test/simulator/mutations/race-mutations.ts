@@ -260,8 +260,8 @@ export const RACE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a read shows the loser of a winner that only one reply still has',
     file: 'replication/coordinator/read/eventual-reads.js',
-    find: 'replaced.length > 0 &&',
-    replace: 'false &&',
+    find: 'replaced.length > 0 ?',
+    replace: 'false ?',
     ...RANKED,
   },
   {

@@ -8,7 +8,7 @@ const LATER_WRITES = 10;
 const WRITE_EVERY_MS = 15;
 /** More than the eight receipts of other writes. */
 const CALLERS = { least: 12, most: 24 };
-/** More than the 64 retries that a key remembers until all members are upgraded. */
+/** Enough retries for the marks of a key to need pages. */
 const CROWD = { least: 70, most: 90 };
 /** A stall's faults begin 1 ms early, and a blind put with an `Idempotency-Key` first reads for two round trips. */
 const LEAD_MS = { least: 2.8, most: 3.6 };
@@ -31,7 +31,7 @@ export function drawAbandonedPuts(
 }
 
 /** One caller or many abandon a put or delete. */
-function drawRetried(dice: Dice, { nodes, upgraded }: ClusterShape, stall: Stall, key: number): readonly Operation[] {
+function drawRetried(dice: Dice, { nodes }: ClusterShape, stall: Stall, key: number): readonly Operation[] {
   const { kind, node, atMs, forMs } = stall;
   const [other, afterMs] = [(node + dice.whole(1, nodes - 1)) % nodes, dice.whole(20, 60)];
   const put = {
@@ -40,7 +40,7 @@ function drawRetried(dice: Dice, { nodes, upgraded }: ClusterShape, stall: Stall
     isLww: dice.chance(0.3),
     ...(dice.chance(0.5) && ({ context: 'fresh' } as const)),
   };
-  const { least, most } = upgraded === undefined && dice.chance(0.25) ? CROWD : CALLERS;
+  const { least, most } = dice.chance(0.25) ? CROWD : CALLERS;
   const callers = dice.chance(0.4) ? dice.whole(least, most) : 1;
   const abandoned = Array.from({ length: callers }, (_, caller) => ({
     ...{ ...put, atMs, node, retries: [{ node: other, afterMs: afterMs + caller }] },

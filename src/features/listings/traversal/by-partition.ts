@@ -7,7 +7,6 @@ import { groupedBy } from '../../../core/lists.ts';
 import type { CoordinatorDeps } from '../../../replication/coordinator/coordinator-deps.ts';
 import {
   endOfPage,
-  FIRST_WITH_PARTITION_ORDER,
   inPartitionOrder,
   type OwnedPage,
   type Position,
@@ -26,11 +25,9 @@ export interface PartitionSpan {
 /** Lists one partition after another, each in byte order. So a page costs only as much as the partitions that it has. */
 export class ByPartition implements Traversal {
   private asked: PartitionSpan | undefined;
-  /** Whether the owners of the previous release are asked for one partition at a time. */
-  private hasOverflowed = false;
 
   constructor(
-    private readonly deps: Pick<CoordinatorDeps, 'partitionOf' | 'hasFormat'>,
+    private readonly deps: Pick<CoordinatorDeps, 'partitionOf'>,
     private readonly range: KeyRange,
     private readonly span: PartitionSpan,
     private readonly window: PartitionWindow,
@@ -52,8 +49,13 @@ export class ByPartition implements Traversal {
     const { range, window } = this;
     const start = { partition, boundary };
     const partitions = partitionsFrom(partition, Math.min(window.sizeFor(limit), this.span.end - partition));
-    if (!this.deps.hasFormat(FIRST_WITH_PARTITION_ORDER)) return this.roundInUpgrade(start, partitions, limit);
-    return this.roundOf(start, partitions, limit, (own) => inPartitionOrder(own, range, start, limit));
+    const end = partition + partitions.length;
+    this.asked = { first: this.asked?.first ?? partition, end: Math.max(end, this.asked?.end ?? end) };
+    return {
+      partitions,
+      scopeOf: (own) => inPartitionOrder(own, range, start, limit),
+      merge: (pages) => this.merge(pages, start, partitions, limit),
+    };
   }
 
   /** Beside an owner that hangs, a request has only one round. So each would have a window as small as the first. */
@@ -65,40 +67,16 @@ export class ByPartition implements Traversal {
     return { partition: this.deps.partitionOf(key), boundary: ASCENDING.after(key) };
   }
 
-  /** The previous release lists several partitions only in the order of keys, which helps if all fit into the page. */
-  private roundInUpgrade(start: PositionInPartition, partitions: Group, limit: number): Round {
-    const { range } = this;
-    const isRest = start.boundary === range.from && start.partition + partitions.length === this.span.end;
-    if (!isRest || partitions.length === 1 || this.hasOverflowed)
-      return this.roundOf(start, [start.partition], limit, (own) => inPartitionOrder(own, range, start, limit));
-    const round = this.roundOf(start, partitions, limit, (own) => ({
-      partitions: own,
-      range,
-      limit,
-      order: ASCENDING,
-    }));
-    const merge = (pages: readonly OwnedPage[]): MergedPage => {
-      this.hasOverflowed ||= pages.some(({ next }) => next !== undefined);
-      return this.hasOverflowed ? { entries: [], next: start } : round.merge(pages);
-    };
-    return { ...round, merge };
-  }
-
-  private roundOf(start: PositionInPartition, partitions: Group, limit: number, scopeOf: Round['scopeOf']): Round {
-    const end = start.partition + partitions.length;
-    this.asked = { first: this.asked?.first ?? start.partition, end: Math.max(end, this.asked?.end ?? end) };
-    const merge = (pages: readonly OwnedPage[]): MergedPage => {
-      // Beyond the end of any page, its owner may have keys that it has not sent.
-      const [cut] = pages.flatMap((page) => endOfPage(page) ?? []).sort(comparePositions);
-      const entries = this.keysBefore(cut, pages, partitions);
-      const last = entries.length > limit ? entries[limit - 1] : undefined;
-      if (last !== undefined) return { entries: entries.slice(0, limit), next: this.after(last.key) };
-      // The rest of one partition says nothing about the size of the others.
-      const isTelling = cut === undefined && (partitions.length > 1 || start.boundary === this.range.from);
-      if (isTelling) this.window.note(partitions.length, entries.length);
-      return { entries, next: cut ?? this.startOf(end) };
-    };
-    return { partitions, scopeOf, merge };
+  private merge(pages: readonly OwnedPage[], start: PositionInPartition, partitions: Group, limit: number): MergedPage {
+    // Beyond the end of any page, its owner may have keys that it has not sent.
+    const [cut] = pages.flatMap((page) => endOfPage(page) ?? []).sort(comparePositions);
+    const entries = this.keysBefore(cut, pages, partitions);
+    const last = entries.length > limit ? entries[limit - 1] : undefined;
+    if (last !== undefined) return { entries: entries.slice(0, limit), next: this.after(last.key) };
+    // The rest of one partition says nothing about the size of the others.
+    const isTelling = cut === undefined && (partitions.length > 1 || start.boundary === this.range.from);
+    if (isTelling) this.window.note(partitions.length, entries.length);
+    return { entries, next: cut ?? this.startOf(start.partition + partitions.length) };
   }
 
   private keysBefore(cut: PositionInPartition | undefined, pages: readonly OwnedPage[], partitions: Group) {

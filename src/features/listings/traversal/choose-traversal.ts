@@ -5,7 +5,6 @@ import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { ListKeysRequest } from '../../../replication/coordinator/api.ts';
 import type { MembershipView } from '../../../replication/membership/membership-view.ts';
 import type { ListingDeps } from '../key-search.ts';
-import { FIRST_WITH_PARTITION_ORDER } from '../list-request.ts';
 import { partitionsFrom } from '../partition-groups.ts';
 import { ByKey } from './by-key.ts';
 import { ByPartition, type PartitionSpan } from './by-partition.ts';
@@ -29,9 +28,6 @@ export function chooseTraversal(
     return new ByKey(range, keyOrder(request.reverse), partitions, partitions?.length ?? total);
   }
   if (request.reverse) throw badParameter('reverse', 'not supported with order=partition');
-  // Its client would send the cursor to any node.
-  if (named === undefined && request.cursor === undefined && !deps.hasFormat(FIRST_WITH_PARTITION_ORDER))
-    throw badParameter('order', '`partition` is available once all nodes have been upgraded');
   const first = Math.max(named?.first ?? 0, possible?.first ?? 0);
   const end = Math.min(named?.end ?? total, possible?.end ?? total);
   return new ByPartition(deps, range, { first, end }, new PartitionWindow(deps, request, range));

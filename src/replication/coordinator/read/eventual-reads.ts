@@ -6,7 +6,6 @@ import { type DotSet, dotSetOf, EMPTY_DOTS, hasDot, without } from '../../../cor
 import { isSloppyBucket } from '../../../core/cluster/bucket-properties.ts';
 import { objectKey } from '../../../core/ids.ts';
 import { withoutLosersTo } from '../../../core/races/winner-remnants.ts';
-import { FIRST_WITH_RANKED_DELETES } from '../../../core/races/winners.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { GetRequest, GetResult, SiblingView } from '../api.ts';
 import { type CoordinatorDeps, localZone } from '../coordinator-deps.ts';
@@ -106,8 +105,7 @@ function resultOf(
   { container, replaced, quorum }: ReadOutcome,
 ): GetResult {
   // The owner that still has a replaced winner deletes its losers as soon as it gets this result.
-  const hasWinners = replaced.length > 0 && deps.hasFormat(FIRST_WITH_RANKED_DELETES);
-  const kept = hasWinners ? withoutLosersTo(replaced, container.siblings) : container.siblings;
+  const kept = replaced.length > 0 ? withoutLosersTo(replaced, container.siblings) : container.siblings;
   const all = visibleSiblings(deps, key, kept);
   const siblings = dot === undefined ? all : all.filter((one) => sameDot(one.dot, dot));
   const seen = dot === undefined ? container : { ...container, context: contextOfSibling(dot, siblings, container) };

@@ -8,7 +8,6 @@ import { type OpenedContext, openContext, sealContext } from '../../../core/cont
 import { onlyRemoves } from '../../../core/crdt/operation.ts';
 import { type NodeId, type ObjectKey, objectKey } from '../../../core/ids.ts';
 import type { QuorumLevel } from '../../../core/quorum/quorum-spec.ts';
-import { FIRST_WITH_RANKED_DELETES } from '../../../core/races/winners.ts';
 import { LWW_FOREVER } from '../../../core/versions/kind.ts';
 import type { EncodedReceipt } from '../../../core/versions/receipt.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
@@ -242,7 +241,7 @@ export function checkedTask(
     zone,
     batchSize,
     isLww,
-    isRankedDelete: change.kind === 'delete' && !isLww && mayRankDelete(deps, view, write, r),
+    isRankedDelete: change.kind === 'delete' && !isLww && mayRankDelete(view, write, r),
     r,
     isForwarded: false,
     arrivedAt,
@@ -259,18 +258,10 @@ function ttlMsOfWrite(view: MembershipView, request: WriteRequest): number | und
 }
 
 /** The majority that a delete reads must be the one that it waits for: of all owners, or of those in its zone. */
-function mayRankDelete(
-  deps: EventualDeps,
-  view: MembershipView,
-  write: WriteToStore,
-  r: QuorumLevel | undefined,
-): boolean {
+function mayRankDelete(view: MembershipView, write: WriteToStore, r: QuorumLevel | undefined): boolean {
   const isSameMajority = r === undefined || (r === 'local_quorum') === (write.w === 'local_quorum');
-  return isSameMajority && !mayEndAtMinority(view.state, write) && deps.hasFormat(FIRST_WITH_RANKED_DELETES);
+  return isSameMajority && !mayEndAtMinority(view.state, write);
 }
-
-/** The first folder format whose nodes say whether they may have forgotten the first attempt of a retry. */
-const FIRST_WITH_RECEIPT_TABLES = 10;
 
 /** The receipts of operations stay for a time, however many follow. */
 function firstSentMsOf(
@@ -278,7 +269,7 @@ function firstSentMsOf(
   { ageMs = 0 }: WriteRequest,
   { attempt, change }: WriteToStore,
 ): number | undefined {
-  if (attempt !== 'retry' || change.kind === 'operate' || !deps.hasFormat(FIRST_WITH_RECEIPT_TABLES)) return undefined;
+  if (attempt !== 'retry' || change.kind === 'operate') return undefined;
   return Math.max(0, Math.floor(deps.peerClocks.nowMs() - ageMs));
 }
 

@@ -56,7 +56,7 @@ export interface WriteTask extends Pick<StoreTerms, 'view' | 'zone'> {
   readonly isForwarded: boolean;
   /** When the write has reached the cluster. Only for first attempts, except under LWW, and if it reads for its receipt. */
   readonly arrivedAt: Timestamp;
-  /** For the retry of a put or delete: when its first attempt was sent. Undefined before folder format 10. */
+  /** For the retry of a put or delete: when its first attempt was sent. */
   readonly firstSentMs?: number | undefined;
   /** The timestamp in the client's `Causal-Context`. */
   readonly readAt: Timestamp | undefined;

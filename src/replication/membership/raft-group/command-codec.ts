@@ -158,7 +158,7 @@ const command = z.discriminatedUnion('kind', [
 export const COMMAND_KINDS: readonly Command['kind'][] = command.options.map(({ shape }) => shape.kind.value);
 
 /** The commands that the previous release cannot read, each with the first protocol version that has it. */
-export const NEW_COMMANDS: Readonly<Partial<Record<Command['kind'], number>>> = { unreachable: 26 };
+export const NEW_COMMANDS: Readonly<Partial<Record<Command['kind'], number>>> = {};
 
 /**
  * The first protocol version whose nodes can read the command; 0 if the previous release reads it too. It is proposed

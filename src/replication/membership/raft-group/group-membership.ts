@@ -263,7 +263,6 @@ export class GroupMembership {
         this.joinAgain();
       },
       lostFolders: this.lostFolders,
-      hasFormat: (format: number) => this.folder.hasFormat(format),
     };
     this.group = new MetadataGroup(options, own.raft, stored);
     return this.group;

@@ -20,14 +20,11 @@ const DEAD_TICKS = 70;
  * only delays a move by seconds.
  */
 const UNREACHABLE_TICKS = 15;
-/** The first folder format whose nodes read the report of unreachable members. */
-const FIRST_WITH_STEPS_BACK = 10;
 
 export interface LeadershipDeps {
   readonly logger: Logger;
   readonly creation: () => Command;
   readonly mayLead: (node: NodeId) => boolean;
-  readonly hasFormat: (format: number) => boolean;
 }
 
 /**
@@ -64,7 +61,7 @@ export class Leadership {
    */
   private reportUnreachable({ members, target, staged, unreachable: before = [] }: ClusterState): void {
     const isChanging = target !== undefined || staged.length > 0;
-    if ((!isChanging && before.length === 0) || !this.deps.hasFormat(FIRST_WITH_STEPS_BACK)) return;
+    if (!isChanging && before.length === 0) return;
     const { id: self, term, applied, followers } = this.raft.status();
     if (this.report?.term === term && this.report.index > applied) return;
     const isUnreachable = ({ number, raft }: Member): boolean => {

@@ -73,7 +73,7 @@ function writeRun(out: ByteWriter, { epoch, partition, target, deltaClock, conta
   writeDotSet(out, container.context);
 }
 
-export function writeDots(out: ByteWriter, dots: readonly Dot[]): void {
+function writeDots(out: ByteWriter, dots: readonly Dot[]): void {
   out.varint(dots.length);
   for (const dot of dots) writeDot(out, dot);
 }
@@ -114,4 +114,4 @@ const readRun = (source: ByteReader, flags: number) => ({
   canWait: (flags & CAN_WAIT) !== 0,
 });
 
-export const readDots = (source: ByteReader): readonly Dot[] => readList(source, () => readDot(source));
+const readDots = (source: ByteReader): readonly Dot[] => readList(source, () => readDot(source));

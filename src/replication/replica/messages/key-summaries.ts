@@ -38,7 +38,7 @@ export interface SummaryRequest extends KeyAddress {
   readonly purpose: (typeof PURPOSES)[number];
   /** The write's `Idempotency-Key`. The summary says whether it has a receipt. */
   readonly name: string | undefined;
-  /** For the retry of a put or delete: when its first attempt was sent. Since folder format 10. */
+  /** For the retry of a put or delete: when its first attempt was sent. */
   readonly firstSentMs?: number | undefined;
   /** Asks a fallback for what its hints hold. */
   readonly ofHints: boolean;

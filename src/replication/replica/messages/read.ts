@@ -6,7 +6,6 @@ import { mayOmit, NO_VERSION } from '../../../core/causality/partial-container.t
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { Partition } from '../../../core/ids.ts';
 import { winnerWithoutValue } from '../../../core/races/winner-remnants.ts';
-import { FIRST_WITH_RANKED_DELETES } from '../../../core/races/winners.ts';
 import { valuesIn } from '../../../core/versions/sibling-stats.ts';
 import type { Clock, Store } from '../../../platform/contracts/ports.ts';
 import type { IncomingRequest, RequestHandler } from '../../../platform/rpc/incoming.ts';
@@ -37,7 +36,6 @@ export interface ReadHandlerDeps {
   readonly clock: Clock;
   readonly admit: Admit;
   readonly servingState: ServingState;
-  readonly hasFormat: (format: number) => boolean;
   readonly fullReplyBytes?: number | undefined;
 }
 
@@ -78,9 +76,7 @@ export function readHandler(deps: ReadHandlerDeps): RequestHandler {
           ? decodeContainer(stored)
           : undefined;
       if (large?.siblings.every(mayOmit)) {
-        const winner = deps.hasFormat(FIRST_WITH_RANKED_DELETES)
-          ? winnerWithoutValue(valuesIn(large.siblings))
-          : undefined;
+        const winner = winnerWithoutValue(valuesIn(large.siblings));
         writeDotsOnlyReply(out.reset(), snapshot, large, winner);
       } else writeReadReply(out.reset(), snapshot, stored);
       request.reply(out.view());

@@ -1,7 +1,6 @@
 import type { PropertyChanges as Changes } from '../../../../src/core/cluster/bucket-properties.ts';
 import { bucketOf, epoch, keyOf } from '../../../../src/core/ids.ts';
 import type { QuorumLevel } from '../../../../src/core/quorum/quorum-spec.ts';
-import { FIRST_WITH_MERGES } from '../../../../src/features/buckets/buckets.ts';
 import type { GetResult, QuorumReport } from '../../../../src/replication/coordinator/api.ts';
 import { changeTo, put } from '../../../support/requests.ts';
 import type { Simulation } from '../../simulation.ts';
@@ -40,7 +39,7 @@ export class PropertyChanges extends BucketWorkload<PropertyOperation> {
     const { simulation } = this;
     const history = this.historyOf(bucket);
     const noteConflict = () => simulation.tally.note(`a bucket in use was set to ${properties.conflict}`);
-    if (ttlNode === undefined || !this.canMerge(node) || !this.canMerge(ttlNode)) {
+    if (ttlNode === undefined) {
       const call = send(
         simulation,
         node,
@@ -62,11 +61,6 @@ export class PropertyChanges extends BucketWorkload<PropertyOperation> {
     const { conflict = null, r = null, w = null, sloppy = null, ttl = null, valueBytes = null } = properties;
     history.changed({ properties, call: merge(node, { conflict, r, w, sloppy }, noteConflict) });
     history.changedTtl({ properties, call: merge(ttlNode, { ttl, valueBytes }) });
-  }
-
-  /** Changes merge only once every member has started (docs/buckets.md). */
-  private canMerge(node: number): boolean {
-    return this.simulation.machine(node).node?.membership.folder.hasFormat(FIRST_WITH_MERGES) === true;
   }
 
   protected conclude(): Promise<void> {
