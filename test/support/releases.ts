@@ -15,9 +15,17 @@ const FIXTURES = join(ROOT, 'test/fixtures/releases');
 const CACHE = join(ROOT, '.cache/releases');
 const STEP_MS_MAX = 600_000;
 
+type Archives = readonly (readonly [release: string, file: string])[];
+
 /** For each release, an archive with the data folders of a cluster of three nodes. */
-export function releasedData(): readonly (readonly [release: string, file: string])[] {
-  return readdirSync(FIXTURES).map((name) => [basename(name, '.tar.gz'), join(FIXTURES, name)]);
+export const releasedData = (): Archives => archivesIn(FIXTURES);
+
+/** For each release that has continuous backups, an archive with one of a cluster of three nodes. */
+export const releasedContinuousBackups = (): Archives => archivesIn(join(FIXTURES, 'continuous'));
+
+function archivesIn(folder: string): Archives {
+  const names = readdirSync(folder).filter((name) => name.endsWith('.tar.gz'));
+  return names.map((name) => [basename(name, '.tar.gz'), join(folder, name)]);
 }
 
 /** Returns the path of the previous release's program. The first call in a clone builds it from git history. */

@@ -45,7 +45,7 @@ export const SUITES: readonly Suite[] = [
       ...inFolder('cluster/http', 'bad-requests.', 'closing.', 'exact-numbers.', 'openapi.', 'secrecy.'),
       ...inFolder('cluster/redis', 'redis-comparison.', 'redis-pubsub-comparison.'),
       ...inFolder('cluster/membership', 'joining.', 'life.'),
-      ...inFolder('cluster/upgrades', 'released-data.', 'rolling-upgrade.'),
+      ...inFolder('cluster/upgrades', 'released-backups.', 'released-data.', 'rolling-upgrade.'),
       ...inFolder('cluster', 'backups/backup.', 'bench/bench-quorums.', 'ui/page.'),
     ],
   },
