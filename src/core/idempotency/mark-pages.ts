@@ -15,9 +15,6 @@ import { encodeVersion, NO_CONTENT, type VersionHead } from '../versions/version
 import { ReceiptNames } from './receipt-names.ts';
 import { RECEIPTS_MS, RETRIES_MAX } from './receipt-quotas.ts';
 
-/** The first folder format with pages of marks. */
-export const FIRST_WITH_MARK_PAGES = 10;
-
 /** A version carries fewer marks than this, and a key with all its retries about thirty pages. */
 export const PAGE_MARKS = 32;
 

@@ -12,12 +12,12 @@ import type { Sibling, Siblings } from '../../../core/causality/sibling-list.ts'
 import { expiryTimeMs, NO_TIMESTAMP, type Timestamp } from '../../../core/causality/timestamp.ts';
 import { encodeOperation, withRoundedNumbers } from '../../../core/crdt/operation.ts';
 import { NO_STATES } from '../../../core/crdt/sum-states.ts';
-import { encodeMarkPage, FIRST_WITH_MARK_PAGES } from '../../../core/idempotency/mark-pages.ts';
+import { encodeMarkPage } from '../../../core/idempotency/mark-pages.ts';
 import { MISMATCH_DETAIL } from '../../../core/idempotency/mismatch.ts';
 import { RECEIPTS_MS, RETRIES_MAX } from '../../../core/idempotency/receipt-quotas.ts';
 import { hasRoomForRetry, receiptsOf, receiptWith, sealMarks } from '../../../core/idempotency/receipts.ts';
 import type { Partition } from '../../../core/ids.ts';
-import { FIRST_WITH_RANKED_DELETES, highestWinnerIn, winnerEndMs } from '../../../core/races/winners.ts';
+import { highestWinnerIn, winnerEndMs } from '../../../core/races/winners.ts';
 import { lastTimestamp, visible } from '../../../core/reduction/reduction.ts';
 import { hasCrdtEntries } from '../../../core/versions/encoded-version.ts';
 import { LWW_FOREVER } from '../../../core/versions/kind.ts';
@@ -130,7 +130,7 @@ export class NewVersions {
     covered: DotSet,
     owned: Partition | undefined,
   ): ReturnType<typeof sealMarks> {
-    const { withoutSpent, hasFormat } = this.deps;
+    const { withoutSpent } = this.deps;
     const all = receiptsOf(
       replaced,
       write.receipts?.filter((one) => hasDot(covered, one.dot)),
@@ -139,19 +139,18 @@ export class NewVersions {
     // A sibling that stays may be another copy of a put that the client has read. Only the receipt makes it lose.
     const mayDrop = replaced.length === withoutMarkPages(siblings).length;
     const kept = mayDrop && withoutSpent !== undefined ? withoutSpent(owned, all) : all;
-    return hasFormat(FIRST_WITH_MARK_PAGES) ? sealMarks(kept, siblings) : { kept, sealed: NO_RECEIPTS };
+    return sealMarks(kept, siblings);
   }
 
   /** Undefined for a delete that needs no tombstone. */
   private encode(write: ClientWrite, { dot, timestamp, before, replaced, inherited }: Origin): Uint8Array | undefined {
-    const { nowMs, lwwUntil, hasFormat } = this.deps;
+    const { nowMs, lwwUntil } = this.deps;
     const { key, change, ttlMs, rank, majorityZone } = write;
     const isLww = lwwUntil(key) === LWW_FOREVER;
     const own = this.receiptFor(write, dot, timestamp);
     if (own?.isRetry) this.requireRoomForRetry(write, before);
     const receipts = own === undefined ? inherited : [own, ...inherited];
-    const inheritsWinner =
-      majorityZone === undefined && !write.mayEndAtMinority && !isLww && hasFormat(FIRST_WITH_RANKED_DELETES);
+    const inheritsWinner = majorityZone === undefined && !write.mayEndAtMinority && !isLww;
     const replacedWinner = inheritsWinner ? highestWinnerIn(replaced) : undefined;
     const isTombstone = change.kind === 'delete';
     const winnerRank =
