@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { dot, key, openTestStore, p1 } from '../../test/support/storage.ts';
@@ -8,6 +9,11 @@ import { spliced, splicesBetween } from './splices.ts';
 const few = fc.uint8Array({ min: 0, max: 1, maxLength: 12 });
 const members = (count: number): string[] => Array.from({ length: count }, (_, i) => `member ${i};`);
 const setOf = (all: readonly string[]): Buffer => Buffer.from(`${all.length}:${all.join('')}`);
+/** The same name gives the same bytes, and other names have nothing in common with them. */
+const noise = (name: string, bytes: number): Buffer =>
+  createHash('shake256', { outputLength: bytes }).update(name).digest();
+const insertedBytes = (before: Buffer, after: Buffer): number =>
+  splicesBetween(before, after).reduce((sum, { inserted }) => sum + inserted.length, 0);
 
 it('a small change is one splice, and none is shorter', () => {
   fc.assert(
@@ -39,8 +45,24 @@ it('splices turn one object into the other, however its parts repeat or move', (
 it('splices are short wherever the second of three changes lies', () => {
   const all = members(600);
   for (let at = 0; at < all.length; at++) {
-    const splices = splicesBetween(setOf(all), setOf([...all.toSpliced(at, 1), 'one;', 'two;']));
-    expect(splices.reduce((sum, { inserted }) => sum + inserted.length, 0)).toBeLessThan(1100);
+    expect(insertedBytes(setOf(all), setOf([...all.toSpliced(at, 1), 'one;', 'two;']))).toBeLessThan(1100);
+  }
+});
+
+it.each([3, 5])('splices are short if %i writers have the same pages, and a value moves between them', (writers) => {
+  const value = noise('value', 2000);
+  for (let count = 6; count <= 16; count++) {
+    const pages = Array.from({ length: count }, (_, page) => noise(`page ${page}`, 1800));
+    const objectWithValueAt = (holder: number): Buffer =>
+      Buffer.concat(
+        Array.from({ length: writers }, (_, writer) => [
+          ...pages.flatMap((page, at) => [noise(`dot ${writer} ${at}`, 20), page]),
+          writer === holder ? value : noise(`tombstone ${writer} ${holder}`, 80),
+        ]).flat(),
+      );
+    const objects = Array.from({ length: writers }, (_, holder) => objectWithValueAt(holder));
+    for (const before of objects)
+      for (const after of objects) expect(insertedBytes(before, after)).toBeLessThan(value.length + 100 * writers);
   }
 });
 
