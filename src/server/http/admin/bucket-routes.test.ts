@@ -56,6 +56,20 @@ describe('the properties of a bucket', () => {
     expect((await patch('{"tll":null}')).json()).toMatchObject({ status: 400, field: 'tll' });
   });
 
+  test('are patched in each type that Accept-Patch offers, and in no other kind of patch', async () => {
+    const send = (method: string, type: string) =>
+      http.request(method, '/v1/buckets/typed', [`Content-Type: ${type}`], '{"ttl":"1h"}');
+    for (const type of ['text/plain', 'application/json-patch+json', 'application/merge-patch+jsonl']) {
+      const { status, headers } = await send('PATCH', type);
+      expect([status, headers['accept-patch']]).toEqual([415, 'application/merge-patch+json']);
+    }
+    expect((await send('PUT', 'application/merge-patch+json')).status).toBe(415);
+    expect(http.store.ownProperties('typed')).toEqual({});
+    for (const type of ['application/merge-patch+json', 'Application/Merge-Patch+JSON ; charset=utf-8'])
+      expect((await send('PATCH', type)).status).toBe(204);
+    expect(http.store.ownProperties('typed')).toEqual({ ttl: '1h' });
+  });
+
   test('can be put back as they were read', async () => {
     const { body } = await http.request('GET', '/v1/buckets/back');
     expect((await http.request('PUT', '/v1/buckets/back', [JSON_TYPE], body)).status).toBe(204);

@@ -16,7 +16,7 @@ import type { HttpContext } from '../http-context.ts';
 import { patchParameters, touchParameters } from '../request/query-parameters.ts';
 import { badBody, collectBody } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
-import { badHeader, checkWriteHeaders, rejectMeta } from '../request/request-headers.ts';
+import { badHeader, checkWriteHeaders, mediaTypeOf, rejectMeta } from '../request/request-headers.ts';
 import { kvAddress, type ObjectAddress } from '../request/request-target.ts';
 import { takeTurn } from '../request/request-turn.ts';
 import { writeCondition } from '../request/write-condition.ts';
@@ -26,7 +26,7 @@ import { respondToWrite } from './kv-response.ts';
 export async function servePatch(http: HttpContext, ctx: RequestContext): Promise<void> {
   const address = kvAddress(ctx);
   checkWriteHeaders(ctx.headers);
-  const type = ctx.headers.contentType?.replace(/\s*;.*/s, '').toLowerCase();
+  const type = mediaTypeOf(ctx.headers);
   const format = PATCH_FORMATS.find((known) => PATCH_TYPES[known] === type);
   const body = await (format === undefined ? emptyBody(http, ctx) : collectBody(http, ctx, PATCH_BYTES_MAX));
   return format === undefined || body.length === 0

@@ -5,6 +5,7 @@ import { DEFAULT_CONTENT_TYPE } from '../../../keys/sibling-json.ts';
 import { N_MAX } from '../admin/cluster-routes.ts';
 import type { Accepted } from '../admin/validation.ts';
 import type { KeyRight, Right } from '../middleware/allow.ts';
+import { jsonTypesOf } from '../request/request-body.ts';
 import { JSON_TYPE } from '../response/representations.ts';
 import { KEY_OPERATIONS } from './key-operations.ts';
 import { BYTES } from './key-schemas.ts';
@@ -129,7 +130,9 @@ export function adminOperations(routes: readonly RouterRoute[]): readonly Operat
     const schema = typeof body === 'function' ? body(N_MAX, Number.MAX_SAFE_INTEGER) : body;
     const input = {
       ...(query && { query: query.shape }),
-      ...(typeof schema === 'object' && { body: { [JSON_TYPE]: schema } }),
+      ...(typeof schema === 'object' && {
+        body: Object.fromEntries(jsonTypesOf(method).map((type) => [type, schema])),
+      }),
     };
     return { method, path, id, tag, summary, right, responses, ...input };
   });

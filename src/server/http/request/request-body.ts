@@ -2,11 +2,12 @@ import { isUtf8 } from 'node:buffer';
 import { z } from 'zod';
 import { withExactNumbers } from '../../../core/text/exact-json.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
+import { PATCH_TYPES } from '../../../platform/encoding/patch-types.ts';
 import type { HttpContext } from '../http-context.ts';
 import { JSON_BYTES_MAX } from '../http-limits.ts';
+import { JSON_TYPE } from '../response/representations.ts';
 import type { RequestContext } from './request-context.ts';
-import type { RequestHeaders } from './request-headers.ts';
-import { rejectContentEncoding } from './request-headers.ts';
+import { mediaTypeOf, rejectContentEncoding } from './request-headers.ts';
 
 /** The client disconnected before its request was complete. */
 export class ClientGone extends Error {
@@ -168,7 +169,7 @@ export async function readJson<T>(
   schema: z.ZodType<T>,
   bytesMax = JSON_BYTES_MAX,
 ): Promise<T> {
-  checkJsonHeaders(ctx.headers);
+  checkJsonHeaders(ctx);
   return validBody(schema, parseJson(await collectBody(http, ctx, bytesMax)));
 }
 
@@ -179,15 +180,20 @@ export async function readExactJson(
   bytesMax: number,
   checks: BodyChecks,
 ): Promise<unknown> {
-  checkJsonHeaders(ctx.headers);
+  checkJsonHeaders(ctx);
   const body = await collectBody(http, ctx, bytesMax, checks);
   return withExactNumbers(parseJson(body), withoutBom(body).toString());
 }
 
+/** The media types of a body that is read as JSON. That of a `PATCH` is a merge patch (RFC 7396). */
+export const jsonTypesOf = (method: string): readonly string[] =>
+  method === 'PATCH' ? [JSON_TYPE, PATCH_TYPES.merge] : [JSON_TYPE];
+
 /** Errors: `unsupported-media-type`, `unsupported-encoding`. */
-function checkJsonHeaders(headers: RequestHeaders): void {
-  if (!/^application\/json\s*(?:;|$)/i.test(headers.contentType ?? ''))
-    throw new StoreError('unsupported-media-type', 'the body must be application/json', { field: 'Content-Type' });
+function checkJsonHeaders({ method, headers }: RequestContext): void {
+  const types = jsonTypesOf(method);
+  if (!types.includes(mediaTypeOf(headers)))
+    throw new StoreError('unsupported-media-type', `the body must be ${types.join(' or ')}`, { field: 'Content-Type' });
   rejectContentEncoding(headers, 'bodies');
 }
 

@@ -183,3 +183,7 @@ export function credentialsIn(authorization: string | undefined): string | undef
   const pair = Buffer.from(credentials, 'base64').toString('latin1');
   return pair.slice(pair.indexOf(':') + 1);
 }
+
+/** The `Content-Type` in lower case, without its parameters. Empty if there is none. */
+export const mediaTypeOf = ({ contentType = '' }: RequestHeaders): string =>
+  contentType.replace(/;.*/s, '').trimEnd().toLowerCase();

@@ -67,7 +67,7 @@ function respondWithError(http: HttpContext, ctx: RequestContext, error: StoreEr
     if (sendErrorEvent(ctx, error, headers)) return;
     if (ctx.allow !== undefined) headers.push('Allow', ctx.allow);
     if (error.code === 'unsupported-media-type' && ctx.method === 'PATCH')
-      headers.push('Accept-Patch', Object.values(PATCH_TYPES).join(', '));
+      headers.push('Accept-Patch', patchTypesOf(ctx));
     if (error instanceof PreconditionFailed && error.current !== undefined)
       headers.push(...fencingHeaders(http, error.current));
     sendProblem(ctx, withCurrent(http, ctx, error), headers);
@@ -77,6 +77,10 @@ function respondWithError(http: HttpContext, ctx: RequestContext, error: StoreEr
     ctx.socket.destroy();
   }
 }
+
+/** Only the resource's own types (RFC 5789 3.1): keys take both kinds of patches, and the others merge patches. */
+const patchTypesOf = ({ area }: RequestContext): string =>
+  area === 'kv' ? Object.values(PATCH_TYPES).join(', ') : PATCH_TYPES.merge;
 
 /** Adds the current value for a client that has requested it, and may still see it. */
 function withCurrent(http: HttpContext, ctx: RequestContext, error: StoreError): StoreError {
