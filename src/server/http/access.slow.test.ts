@@ -1,5 +1,5 @@
 /** The access matrix of a closed cluster: every method of every path. */
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 import {
   connectTo,
   readUntil,
@@ -71,6 +71,7 @@ beforeAll(async () => {
   const options = { operatorTokens: [OPERATOR], state: () => access };
   http = await startHttp(undefined, {}, { access: options });
 });
+afterEach(() => void vi.restoreAllMocks());
 afterAll(() => http.server.close());
 
 const bearer = (token: string): readonly string[] => [`Authorization: Bearer ${token}`];
@@ -89,6 +90,16 @@ function tokenFor(...rights: readonly string[]): string {
   const added: AccessToken = { ...kept, name: kept.id, rules };
   access = { ...access, tokens: [...access.tokens, added] };
   return token;
+}
+
+/** Returns the names of the store's methods for keys and feeds that have been called since, within this test. */
+function watchStore(): () => readonly string[] {
+  const { keys, feeds } = http.store;
+  const spies = [
+    ...(['get', 'write', 'writeAll', 'list', 'usageOf'] as const).map((name) => vi.spyOn(keys, name).mockName(name)),
+    vi.spyOn(feeds, 'begin').mockName('begin'),
+  ];
+  return () => spies.filter(({ mock }) => mock.calls.length > 0).map((spy) => spy.getMockName());
 }
 
 const codeOf = (response: TestResponse): unknown => (response.json() as { code?: string }).code;
@@ -138,9 +149,10 @@ describe.each(rows)('%s %s', (method, path, permission) => {
       'write carts/us/',
       permission === 'admin' ? 'metrics' : 'admin',
     );
+    const called = watchStore();
     const response = await ask(bearer(other));
     const isAny = permission === 'none' || permission === 'any';
-    expect(isServed(response)).toBe(isAny);
+    expect([isServed(response), called()]).toEqual([isAny, []]);
     if (isAny || method === 'HEAD') return;
     expect([response.status, codeOf(response)]).toEqual([403, 'forbidden']);
     expect(detailOf(response)).toBe(`the token lacks the right: ${permission}`);
@@ -236,6 +248,52 @@ describe('a closed cluster', () => {
     const other = [...bearer(tokenFor('write products')), 'Content-Type: application/json'];
     const rejected = await http.request('POST', '/v1/batch/carts', other, JSON.stringify({ items: items.slice(0, 2) }));
     expect((rejected.json() as { items: { status: number }[] }).items.map(({ status }) => status)).toEqual([403, 403]);
+  });
+
+  describe.each([
+    ['a batch', '', 'application/json'],
+    ['a shared request', '?shared=true', 'application/json'],
+    ['a streamed batch', '', 'application/x-ndjson'],
+  ])('in %s, a put above the size limit', (_, query, type) => {
+    beforeAll(async () => {
+      await http.store.putBucket('files', {});
+      for (const key of ['eu/large', 'us/large'])
+        await http.request('PUT', `/v1/kv/files/${key}`, bearer(OPERATOR), 'x'.repeat(100));
+      await http.store.putBucket('files', { valueBytes: 10 });
+    });
+
+    async function put(token: string, key: string, bytes: number) {
+      const item = { op: 'put', key, value: 'x'.repeat(bytes) };
+      const body = JSON.stringify(type === 'application/json' ? { items: [item] } : item);
+      const headers = { Authorization: `Bearer ${token}`, 'Content-Type': type };
+      const url = `http://127.0.0.1:${http.port}/v1/batch/files${query}`;
+      const response = await fetch(url, { method: 'POST', headers, body });
+      return { status: response.status, text: await response.text() };
+    }
+
+    test('does not read a forbidden key', async () => {
+      const token = tokenFor('write files/us/');
+      const called = watchStore();
+      for (const key of ['eu/large', 'eu/missing'])
+        for (const bytes of [50, 200]) {
+          const { status, text } = await put(token, key, bytes);
+          expect([status, text]).toEqual([200, expect.stringContaining(`lacks the right: write files/${key}`)]);
+        }
+      expect(called()).toEqual([]);
+      expect((await put(token, 'us/large', 200)).text).toContain('over 100 bytes');
+    });
+
+    test('does not tell the size to a token that is removed during the read', async () => {
+      const token = tokenFor('write files/us/');
+      const get = http.store.keys.get.bind(http.store.keys);
+      vi.spyOn(http.store.keys, 'get').mockImplementationOnce((request) => {
+        access = { ...access, tokens: [] };
+        return get(request);
+      });
+      const { text } = await put(token, 'us/large', 200);
+      expect(text).toContain('"code":"unauthorized"');
+      expect(text).not.toContain('100 bytes');
+    });
   });
 
   test('serves stored pages so that they can do nothing in the name of their reader', async () => {

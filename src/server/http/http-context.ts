@@ -2,7 +2,6 @@ import { sharingAnnouncement } from '../../core/sharing.ts';
 import type { BackupStream } from '../../features/backups/backup-source.ts';
 import type { ChangeSource } from '../../features/backups/changes/change-source.ts';
 import { TickQueue } from '../../platform/scheduling/tick-queue.ts';
-import type { Bearer } from '../serving/guard.ts';
 import type { WritePiece } from '../serving/piece-write.ts';
 import { Service, type ServiceOptions } from '../serving/service.ts';
 import type { SupervisedProcess } from '../serving/supervised-process.ts';
@@ -91,12 +90,6 @@ export class HttpContext extends Service<HttpOptions> {
     // Needed even if the request has no `Origin`: a cache must not give that response to a page.
     if (this.originPolicy.origins.size > 0) headers.push('Vary', 'Origin');
     return headers;
-  }
-
-  /** Rechecks the token before sending delayed data. Errors: `unauthorized`, `forbidden`. */
-  recheckPermission(bearer: Bearer): void {
-    const rejection = this.guard?.rejection(bearer);
-    if (rejection !== undefined) throw rejection;
   }
 
   get isSecured(): boolean {

@@ -87,6 +87,12 @@ export class Service<Options extends ServiceOptions = ServiceOptions> {
     if (!this.admission.evict(this.tooManyRequests)) throw this.tooManyRequests;
   }
 
+  /** Rechecks the token after a wait, before anything is read, changed or sent. Errors: `unauthorized`, `forbidden`. */
+  recheckPermission(bearer: Bearer): void {
+    const rejection = this.guard?.rejection(bearer);
+    if (rejection !== undefined) throw rejection;
+  }
+
   /** What `quorate top` calls a client: the name of its token, or else its address. */
   clientOf(bearer: Bearer, address = 'unknown'): string {
     return (

@@ -1,5 +1,6 @@
 import type { NodeApi } from '../../admin/api.ts';
 import { StoreError } from '../../platform/contracts/errors.ts';
+import type { Bearer } from './guard.ts';
 import type { Service } from './service.ts';
 
 interface Limited {
@@ -15,19 +16,33 @@ export function valueBytesMax({ api, options }: Limited, bucket: string): number
 /**
  * The size limit for a new value of the key. If the key has a value above the bucket's limit, because that was lowered
  * later, its size is the limit: so it can shrink step by step. This costs a read, so call it only for a value above
- * {@link valueBytesMax}.
+ * {@link valueBytesMax}. The result reveals the key's size, so only a client that may write the key gets it.
+ * Errors: `unauthorized`, `forbidden`.
  */
-export async function valueBytesMaxOfKey(service: Limited, bucket: string, key: string): Promise<number> {
+export async function valueBytesMaxOfKey(
+  service: Service,
+  writer: Bearer,
+  bucket: string,
+  key: string,
+): Promise<number> {
+  service.guard?.check(writer, () => ({ kind: 'write', bucket, prefix: key }));
+  const storedBytes = await largestValueBytes(service, bucket, key);
+  service.recheckPermission(writer);
+  // The read may have brought later properties.
+  return Math.max(valueBytesMax(service, bucket), storedBytes);
+}
+
+/** 0 if the key is missing, or cannot be read. */
+async function largestValueBytes(service: Limited, bucket: string, key: string): Promise<number> {
   try {
     const { siblings } = await service.api.keys.get({
       bucket,
       key,
       timeoutMs: service.options.limits.requestTimeoutMs,
     });
-    // The read may have brought later properties.
-    return Math.max(valueBytesMax(service, bucket), ...siblings.map(({ value }) => value.length));
+    return Math.max(0, ...siblings.map(({ value }) => value.length));
   } catch (error) {
-    if (error instanceof StoreError) return valueBytesMax(service, bucket);
+    if (error instanceof StoreError) return 0;
     throw error;
   }
 }

@@ -1,4 +1,5 @@
 import { validateHeaderName, validateHeaderValue } from 'node:http';
+import type { Permission } from '../../../core/access/access-rules.ts';
 import { bufferOf, isWellFormed } from '../../../core/bytes.ts';
 import { CRDT_RULES } from '../../../core/crdt/crdt-rules.ts';
 import { encodeOperation } from '../../../core/crdt/operation.ts';
@@ -19,10 +20,11 @@ import { headerBytes } from '../../../platform/encoding/header-text.ts';
 import { decodeBase64 } from '../../../platform/encoding/json-value.ts';
 import { checkKey } from '../../serving/names.ts';
 import { valueBytesMax, valueBytesMaxOfKey } from '../../serving/value-limit.ts';
-import { putOf } from '../data/key-requests.ts';
+import { permissionOf, putOf } from '../data/key-requests.ts';
 import type { HttpContext } from '../http-context.ts';
 import { operationBytesMax } from '../http-limits.ts';
 import { expiryFrom } from '../request/query-parameters.ts';
+import type { RequestContext } from '../request/request-context.ts';
 import {
   addMeta,
   badHeader,
@@ -46,6 +48,19 @@ export interface BatchItem {
   /** Set if the value is above the bucket's limit: the field that has it. See {@link checkOversized}. */
   readonly oversized?: string | undefined;
 }
+
+/** The request that items belong to. */
+interface Batch {
+  readonly http: HttpContext;
+  readonly ctx: RequestContext;
+  readonly bucket: string;
+}
+
+export const itemPermission = (bucket: string, { key, change }: BatchItem): Permission =>
+  permissionOf(change === undefined ? 'read' : 'write', { bucket, key });
+
+export const isAllowed = ({ http, ctx, bucket }: Batch, item: BatchItem): boolean =>
+  http.guard?.allows(ctx, itemPermission(bucket, item)) ?? true;
 
 export interface ItemLimits {
   readonly value: number;
@@ -113,27 +128,25 @@ export const isMapUpdate = (item: unknown): item is Fields => isJsonObject(item)
 export const withExactOperation = (item: unknown, exact: unknown): unknown =>
   isMapUpdate(item) && isMapUpdate(exact) ? { ...item, operation: exact.operation } : item;
 
-/** Accepts the item if the key's current value is no smaller. Errors: `value-too-large`. */
-export async function checkOversized(http: HttpContext, bucket: string, item: BatchItem): Promise<BatchItem> {
+/** Accepts the item if the key's current value is no smaller. Errors: `value-too-large`, `unauthorized`, `forbidden`. */
+export async function checkOversized({ http, ctx, bucket }: Batch, item: BatchItem): Promise<BatchItem> {
   const { oversized: field = 'value', ...valid } = item;
-  const bytesMax = await valueBytesMaxOfKey(http, bucket, item.key);
+  const bytesMax = await valueBytesMaxOfKey(http, ctx, bucket, item.key);
   if (item.change?.kind !== 'put' || item.change.value.length <= bytesMax) return valid;
   throw new StoreError('value-too-large', `the value is over ${bytesMax} bytes`, { field });
 }
 
-/** Parses and checks all items, or names an invalid one: `items.3.key`. Errors: 400. */
-export async function readItems(
-  http: HttpContext,
-  bucket: string,
-  sent: readonly unknown[],
-): Promise<readonly BatchItem[]> {
+/** Parses and checks all items, or names an invalid one: `items.3.key`. Errors: 400, `unauthorized`. */
+export async function readItems(batch: Batch, sent: readonly unknown[]): Promise<readonly BatchItem[]> {
+  const { http, bucket } = batch;
   const limits = itemLimits(http, bucket);
   const items: BatchItem[] = [];
   let patchBytes = 0;
   try {
     for (const one of sent) {
       const item = readItem(one, limits);
-      items.push(item.oversized === undefined ? item : await checkOversized(http, bucket, item));
+      // A forbidden item fails alone, when it is run.
+      items.push(item.oversized !== undefined && isAllowed(batch, item) ? await checkOversized(batch, item) : item);
       if (item.change?.kind !== 'patch') continue;
       // Each patch is a document of its own, which the limit of a batch's values does not see.
       patchBytes += item.change.text.length;
@@ -143,7 +156,7 @@ export async function readItems(
     }
     return items;
   } catch (error) {
-    if (!(error instanceof StoreError)) throw error;
+    if (!(error instanceof StoreError) || error.code === 'unauthorized') throw error;
     const { field } = error.details;
     const path = field === undefined ? `items.${items.length}` : `items.${items.length}.${field}`;
     // Another status, such as 413, would blame the request as a whole.

@@ -14,7 +14,7 @@ import { batchParameters } from '../request/query-parameters.ts';
 import { collectBody } from '../request/request-body.ts';
 import type { RequestContext } from '../request/request-context.ts';
 import type { RequestHeaders } from '../request/request-headers.ts';
-import { badHeader, rejectContentEncoding } from '../request/request-headers.ts';
+import { badHeader, mediaTypeOf, rejectContentEncoding } from '../request/request-headers.ts';
 import { BATCH_PREFIX, decodeBucket } from '../request/request-target.ts';
 import { backlogCheck, defaultTimeoutMs, takeTurn } from '../request/request-turn.ts';
 import { rejectConditionalWrite } from '../request/write-condition.ts';
@@ -41,7 +41,7 @@ async function serve(http: HttpContext, ctx: RequestContext): Promise<void> {
   checkQuorums(http, bucket, parameters);
   rejectItemHeaders(ctx.headers);
   rejectContentEncoding(ctx.headers, 'bodies');
-  const type = (ctx.headers.contentType ?? '').replace(/\s*;.*/s, '').toLowerCase();
+  const type = mediaTypeOf(ctx.headers);
   const runner = new BatchRunner(http, ctx, bucket, parameters);
   if (type === LINES_TYPE && !parameters.isShared) return streamLines(runner);
   const format = [JSON_FORMAT, MESSAGE_PACK].find((known) => known.type === type);
@@ -87,7 +87,7 @@ async function serveBatch(runner: BatchRunner, format: BatchFormat): Promise<voi
   runner.placeMs = arrivedMs;
   const sent = await parseInTurn(runner, format, body);
   http.budget.takeMore(ctx, sent.length * OPERATION_BYTES);
-  const items = await readItems(http, bucket, sent);
+  const items = await readItems(runner, sent);
   const defaultMs = defaultTimeoutMs(http, body.length);
   if (items.some(({ change }) => change !== undefined)) {
     const waitMsMax = longestWaitMs('batches', parameters.timeoutMs, defaultMs);

@@ -7,7 +7,6 @@ import type { SiblingView, WriteRequest, WriteResult } from '../../../replicatio
 import { costOfBytes, type Demand, FEW_KEYS_MAX, itemsDemand, patchDemand } from '../../serving/admission/demand.ts';
 import { type SharedPermit, sharedAmong } from '../../serving/admission/shared-permit.ts';
 import type { Permit } from '../../serving/admission/work.ts';
-import { permissionOf } from '../data/key-requests.ts';
 import type { HttpContext } from '../http-context.ts';
 import type { batchParameters } from '../request/query-parameters.ts';
 import type { RequestContext } from '../request/request-context.ts';
@@ -17,7 +16,7 @@ import { outcomeOf } from '../request-runner.ts';
 import { asStoreError } from '../response/error-response.ts';
 import { etagOf } from '../response/representations.ts';
 import { PROBLEMS } from '../response/response.ts';
-import { type BatchItem, checkOversized, keepingTtl, lineError } from './batch-items.ts';
+import { type BatchItem, checkOversized, itemPermission, keepingTtl, lineError } from './batch-items.ts';
 import { type ItemOutcome, valueBytesOf } from './item-outcome.ts';
 
 export type ItemDone = (outcome: ItemOutcome) => void;
@@ -60,12 +59,6 @@ export class BatchRunner {
     this.latest.set(item.key, running);
     if (before === undefined) this.queue(running);
     else before.next = running;
-  }
-
-  /** Errors: `unauthorized`, `forbidden`. */
-  checkPermission({ key, change }: BatchItem): void {
-    const { http, ctx, bucket } = this;
-    http.guard?.check(ctx, () => permissionOf(change === undefined ? 'read' : 'write', { bucket, key }));
   }
 
   private queue(running: RunningItem): void {
@@ -155,10 +148,9 @@ class RunningItem {
   start(permit: SharedPermit | undefined, queuedMs: number, fromMs = queuedMs): void {
     this.permit = permit;
     this.queuedMs = queuedMs;
-    const { http, bucket } = this.runner;
     this.deadlineMs = Math.min(this.deadlineMs, fromMs + this.timeoutMs);
     if (this.item.oversized === undefined) return this.send();
-    checkOversized(http, bucket, this.item).then(
+    checkOversized(this.runner, this.item).then(
       () => this.send(),
       (error: unknown) => this.failed(error instanceof StoreError ? lineError(error) : error),
     );
@@ -173,7 +165,7 @@ class RunningItem {
     const { r, pr, w, pw, sloppy, explain } = parameters;
     let condition: Condition | undefined;
     try {
-      this.runner.checkPermission(this.item);
+      http.guard?.check(ctx, () => itemPermission(bucket, this.item));
       condition = writeCondition(http, bucket, headers);
     } catch (error) {
       return queueMicrotask(() => this.failed(error));

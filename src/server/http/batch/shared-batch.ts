@@ -16,7 +16,7 @@ import { bucketTtlHeaders } from '../data/kv-response.ts';
 import { collectBody } from '../request/request-body.ts';
 import { backlogCheck, defaultTimeoutMs, takeTurn } from '../request/request-turn.ts';
 import type { BatchFormat } from './batch-format.ts';
-import { type BatchItem, readItems } from './batch-items.ts';
+import { type BatchItem, isAllowed, readItems } from './batch-items.ts';
 import { sendOutcomes, ValueRoom } from './batch-response.ts';
 import type { BatchRunner } from './batch-runner.ts';
 import { type ItemOutcome, valueBytesOf } from './item-outcome.ts';
@@ -38,7 +38,7 @@ export async function serveShared(runner: BatchRunner, format: BatchFormat): Pro
   const sent = format.read(body, VALUES_MAX);
   const kind = kindOf(sent);
   ctx.standsFor = { kind, count: sent.length };
-  const items = await readItems(http, bucket, sent);
+  const items = await readItems(runner, sent);
   ctx.standsFor.keys = items.map(({ key }) => key);
   // Like single requests, forbidden items take no turn from those who may use the bucket.
   const allowed = items.filter((item) => isAllowed(runner, item)).length;
@@ -60,16 +60,6 @@ function kindOf(sent: readonly unknown[]): 'reads' | 'writes' {
   }
   const expected = `1 to ${SHARED_CALLS_MAX} gets, or as many puts and deletes`;
   throw new StoreError('bad-body', `items: in a shared request, expected ${expected}`, { field: 'items' });
-}
-
-function isAllowed(runner: BatchRunner, item: BatchItem): boolean {
-  try {
-    runner.checkPermission(item);
-    return true;
-  } catch (error) {
-    if (error instanceof StoreError) return false;
-    throw error;
-  }
 }
 
 function runWrites(runner: BatchRunner, items: readonly BatchItem[], defaultMs: number): Promise<Outcomes> {

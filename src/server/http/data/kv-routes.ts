@@ -75,7 +75,7 @@ async function create(http: HttpContext, ctx: RequestContext): Promise<void> {
 /** `key` is undefined for a new one. */
 function collectValue(http: HttpContext, ctx: RequestContext, bucket: string, key?: string): Promise<Buffer> {
   return collectBody(http, ctx, valueBytesMax(http, bucket), {
-    higherLimit: key === undefined ? undefined : () => valueBytesMaxOfKey(http, bucket, key),
+    higherLimit: key === undefined ? undefined : () => valueBytesMaxOfKey(http, ctx, bucket, key),
     checkLoad: backlogCheck(http, bucket, keyDemand),
   });
 }
