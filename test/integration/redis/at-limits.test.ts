@@ -12,7 +12,15 @@ import { InProcessCluster } from '../../support/in-process-cluster.ts';
 
 /** Free space of a test disk, whose reserve is 54 MB. */
 const IN_RESERVE = 40e6;
-const target = { bucket: 'redis', key: 'k', version: 2, isReadOnly: false, deadline: JUST_SENT } as const;
+const target = {
+  bucket: 'redis',
+  key: 'k',
+  version: 2,
+  isReadOnly: false,
+  deadline: JUST_SENT,
+  token: undefined,
+  auth: undefined,
+} as const;
 
 /** The clients use a node that is not an owner of the key. */
 async function start() {

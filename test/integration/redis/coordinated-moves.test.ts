@@ -35,7 +35,14 @@ async function run(line: string, id: string = 'n1'): Promise<string> {
     return '';
   }
   const service = { api, options: { ...httpOptions(new MemoryNodeApi()), clock: cluster.clock } };
-  const target = { bucket: 'redis', version: 2, isReadOnly: false, deadline: JUST_SENT } as const;
+  const target = {
+    bucket: 'redis',
+    version: 2,
+    isReadOnly: false,
+    deadline: JUST_SENT,
+    token: undefined,
+    auth: undefined,
+  } as const;
   const targets = new Map([...procedure.reads, ...procedure.writes].map((key) => [key, { ...target, key }]));
   const access = new KeyAccess({ service, buckets: new Buckets(api, cluster.clock), written: () => {} }, targets);
   return encodeReply(await procedure.run(access), 2).trim();

@@ -30,7 +30,14 @@ function begin(id: string, line: string): Waiter {
   const call = KEY_ROWS[name]?.blocking?.(words, name);
   const all = clients.get(id);
   if (call === undefined || all === undefined) throw new Error(line);
-  const target = { bucket: 'redis', version: 2, isReadOnly: false, deadline: JUST_SENT } as const;
+  const target = {
+    bucket: 'redis',
+    version: 2,
+    isReadOnly: false,
+    deadline: JUST_SENT,
+    token: undefined,
+    auth: undefined,
+  } as const;
   const keys = call.keys.map((key) => ({ name: call.name, args: call.argsFor(key), target: { ...target, key } }));
   return all.begin(keys, call.timeoutMs, () => {});
 }

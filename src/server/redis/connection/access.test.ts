@@ -1,11 +1,12 @@
 import { connect } from 'node:tls';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { encoded, startRedis, TestClient } from '../../../../test/support/redis-server.ts';
 import { parseScope } from '../../../core/access/access-rules.ts';
 import type { ClusterAccess } from '../../../core/cluster/access.ts';
 import { certificateAuthority } from '../../../platform/system/certificate-authority.ts';
 import { systemRandom } from '../../../platform/system/system-random.ts';
 import { newToken } from '../../serving/guard.ts';
+import { KEY_ROWS } from '../dispatch/key-rows.ts';
 
 const OPERATOR = 'qt_operator_0123456789012345678901234567890123456789012';
 const REJECTED = '-NOAUTH Authentication required.\r\n';
@@ -113,6 +114,88 @@ it('a blocked client is served by the rights with which it began, whatever it ha
   await repliesTo(`AUTH carts ${OPERATOR}`, 'RPUSH jobs b');
   expect(await onReply).toMatch(/^\+OK\r\n-NOAUTH /);
   worker.close();
+});
+
+/** Commands whose arguments are checked before their rights. All others are valid with `1` for each argument. */
+const VALID_ARGUMENTS: Readonly<Record<string, string>> = {
+  BITOP: 'AND 1 1',
+  BLMOVE: '1 1 LEFT LEFT 1',
+  BLMPOP: '1 1 1 LEFT',
+  BZMPOP: '1 1 1 MIN',
+  COPY: '1 2',
+  LMOVE: '1 1 LEFT LEFT',
+  LMPOP: '1 1 LEFT',
+  MEMORY: 'USAGE 1',
+  OBJECT: 'ENCODING 1',
+  ZMPOP: '1 1 MIN',
+};
+
+it('no command reaches the store without the right to its keys', async () => {
+  await repliesTo(`AUTH carts ${OPERATOR}`, 'SET 1 a');
+  const login = `AUTH carts ${tokenFor([], ['carts/eu/'])}`;
+  const spies = (['get', 'write', 'writeAll', 'list', 'usageOf'] as const).map((name) =>
+    vi.spyOn(redis.store.keys, name),
+  );
+  const onKeys = Object.entries(KEY_ROWS)
+    .filter(([name]) => !name.includes(' '))
+    .map(([name, { arity }]) => `${name} ${VALID_ARGUMENTS[name] ?? Array(arity[0]).fill(1).join(' ')}`);
+  const onSeveral = [
+    'MGET eu/1 1',
+    'SUNIONSTORE eu/1 eu/2 1',
+    'SORT eu/1 STORE 1',
+    'SORT 1 STORE eu/1',
+    'WATCH eu/1 1',
+  ];
+  const others = ['EVAL return 1 1', 'SCAN 0', 'KEYS *', 'DBSIZE', 'RANDOMKEY', 'INFO keyspace', 'FLUSHDB', 'FLUSHALL'];
+  for (const line of [...onKeys, ...onSeveral, ...others])
+    expect(await repliesTo(login, line), line).toMatch(/^\+OK\r\n-NOPERM [^\r]*\r\n$/);
+  expect(spies.flatMap(({ mock }) => mock.calls)).toEqual([]);
+});
+
+it('commands that wait behind a blocked one do not run once their token is removed', async () => {
+  await repliesTo(`AUTH carts ${OPERATOR}`, 'SET a secret', 'SADD s secret');
+  const worker = new TestClient(redis.port);
+  const waiting = [
+    'GET a',
+    'SET a b',
+    'SINTER s s',
+    'RENAME a b',
+    'WATCH a',
+    'KEYS *',
+    'PUBLISH c x',
+    'PUBSUB CHANNELS',
+  ];
+  const login = `AUTH carts ${tokenFor([], ['carts'])}`;
+  const onReply = worker.ask(
+    login,
+    'BLPOP jobs 0',
+    ...waiting,
+    'BLPOP jobs 0',
+    'GET a',
+    `AUTH carts ${OPERATOR}`,
+    'GET a',
+  );
+  await expect.poll(() => repliesTo('INFO clients')).toContain('blocked_clients:1');
+  access = { ...access, tokens: [] };
+  await repliesTo(`AUTH carts ${OPERATOR}`, 'RPUSH jobs a');
+  const replies = (await onReply).split('\r\n').map((line) => line.split(' ')[0]);
+  expect(replies).toEqual(['+OK', ...Array(waiting.length + 3).fill('-NOAUTH'), '+OK', '$6', 'secret', '']);
+  expect(await repliesTo(`AUTH carts ${OPERATOR}`, 'LLEN jobs')).toBe('+OK\r\n:1\r\n');
+  worker.close();
+});
+
+it.each(
+  [
+    ['INFO', 'CLIENT INFO', 'CLUSTER NODES', 'SCRIPT FLUSH', 'EVAL return 0'].map((line) => [line, []] as const),
+    [['EXEC', ['MULTI', 'INFO']] as const],
+  ].flat(),
+)('a removed token does not allow %s either', async (line, before) => {
+  for (const earlier of [`AUTH carts ${tokenFor([], ['carts'])}`, ...before]) {
+    client.socket.write(encoded(earlier));
+    await client.until('\r\n');
+  }
+  access = { ...access, tokens: [] };
+  expect(await repliesTo(line)).toMatch(/^-NOAUTH [^\r]*\r\n$/);
 });
 
 it('whoever deletes all databases needs the right to each', async () => {

@@ -32,6 +32,7 @@ import {
   type Reply,
   Status,
 } from '../protocol/reply.ts';
+import { channelUserOf } from '../pubsub/channel-rights.ts';
 import { PubSubCommands } from '../pubsub/pubsub-commands.ts';
 import type { Relay } from '../pubsub/relay.ts';
 import type { PushTarget } from '../pubsub/subscriber.ts';
@@ -161,7 +162,7 @@ export class CommandRunner {
 
   publish(name: string, args: readonly string[], done: Done): void {
     const publication = this.pubsub.checked(name, args);
-    if (this.transaction === undefined) this.pubsub.publisher.publish(this.session.channelBucket, publication, done);
+    if (this.transaction === undefined) this.pubsub.publisher.publish(channelUserOf(this.session), publication, done);
     else done(this.enqueue(() => new Publishing([publication]), args));
   }
 
@@ -213,7 +214,7 @@ export class CommandRunner {
     const { bucket, version, isReadOnly } = session;
     const key = keyOf(name);
     this.deps.service.guard?.check(session, () => ({ kind, bucket, prefix: key }));
-    return { bucket, key, version, isReadOnly, deadline };
+    return { bucket, key, version, isReadOnly, deadline, token: session.token, auth: session.auth };
   }
 
   runOnDatabase(run: SpaceCommand, { access, isForAll }: DatabaseScope, args: readonly string[], done: Done): void {
@@ -255,14 +256,12 @@ export class CommandRunner {
       args: argsFor(key),
       target: this.targetOf(key, 'write'),
     }));
-    // The client's identity is fixed now: later commands may log in again.
-    const bearer = { token: this.session.token, auth: this.session.auth };
     const check = (): void => {
-      for (const { target } of targeted)
-        this.deps.service.guard?.check(bearer, () => ({ kind: 'write', bucket: target.bucket, prefix: target.key }));
+      for (const { target } of targeted) this.deps.service.recheckPermission(target);
     };
     const work = async (): Promise<Reply> => {
       try {
+        check();
         const waiter = this.deps.waiting.begin(targeted, timeoutMs, check);
         this.origin.setBlocked(waiter);
         const reply = await waiter.reply;
@@ -339,6 +338,7 @@ export class CommandRunner {
         "EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command",
       );
     if (transaction === undefined) throw new CommandError('ERR EXEC without MULTI');
+    this.deps.service.recheckPermission(this.session);
     this.reserve(transaction.heldBytes);
     const publish = this.pubsub.publishing(done, { isInOrder: transaction.hasKeys || watched.size > 0 });
     const parts = transaction.parts(watched, (key, access) => this.targetOf(key, access), publish);

@@ -24,12 +24,18 @@ export function interpret(runner: CommandRunner, [word = '', ...args]: readonly 
   );
 }
 
+/** Errors: `NOAUTH`; `unauthorized` if the token has been removed since the login. */
+function checkLogin({ deps: { service }, session, transaction }: CommandRunner): void {
+  if (!isLoggedIn(service, session)) throw new CommandError('NOAUTH Authentication required.');
+  // `EXEC` checks by itself, once it has ended the transaction: within one, the client could not log in again.
+  if (transaction === undefined) service.recheckPermission(session);
+}
+
 function run(runner: CommandRunner, command: Command | undefined, name: string, args: string[], done: Done): void {
-  const { deps, session, pubsub, transaction } = runner;
+  const { deps, pubsub, transaction } = runner;
   if (runner.hasQuit) return done(new Encoded(''));
   try {
-    if (!isLoggedIn(deps.service, session) && !command?.flags.includes('before-login'))
-      throw new CommandError('NOAUTH Authentication required.');
+    if (!command?.flags.includes('before-login')) checkLogin(runner);
     if (!command?.flags.includes('publishes')) pubsub.publisher.endBatch();
     if (pubsub.isInSubscribedMode && !command?.flags.includes('while-subscribed'))
       throw new CommandError(

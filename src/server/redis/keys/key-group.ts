@@ -72,8 +72,9 @@ export class KeyGroup implements Work {
     this.addedMs = queue.deps.service.options.clock.monotonicMs();
   }
 
-  accepts({ command, args, target: { version, isReadOnly } }: Task): boolean {
-    if (version !== this.target.version || isReadOnly !== this.target.isReadOnly) return false;
+  accepts({ command, args, target: { version, isReadOnly, token } }: Task): boolean {
+    if (version !== this.target.version || isReadOnly !== this.target.isReadOnly || token !== this.target.token)
+      return false;
     const reads = this.reads + (command.isWrite ? 0 : weightOfRead(command));
     const isMixed = (this.isWrite || command.isWrite) && reads > READS_MAX;
     const isFull = isMixed || this.tasks.length >= TASKS_MAX || this.bytes + bytesOf(args) > BYTES_MAX;
@@ -114,8 +115,9 @@ export class KeyGroup implements Work {
   }
 
   private begin(): void {
-    const { buckets } = this.queue.deps;
+    const { buckets, service } = this.queue.deps;
     const { bucket } = this.target;
+    service.recheckPermission(this.target);
     if (this.isWrite && buckets.isReady(bucket)) return this.write();
     const running = this.isWrite
       ? buckets.whenWritable(bucket).then(() => this.write())
@@ -203,6 +205,7 @@ export class KeyGroup implements Work {
     return service.api.keys
       .get({ bucket, key, timeoutMs: Math.max(1, this.timeoutMs), r, paged: true })
       .then((found) => {
+        service.recheckPermission(this.target);
         if (isEventual && found.siblings.length > 0) throw wrongBucket(bucket, 'it is used over HTTP already');
         return this.replyToReads(found, readMs);
       });
@@ -283,7 +286,13 @@ const NO_SPACE: readonly ErrorCode[] = ['disk-full', 'quota-exceeded'];
 const isOutOfSpace = (error: unknown): boolean =>
   error instanceof StoreError && NO_SPACE.includes(error.code) && error.details.outcome === 'not_applied';
 
-const CLIENT_ERRORS: readonly ErrorCode[] = ['conflict', 'wrong-type', 'bad-parameter', 'quota-exceeded'];
+const CLIENT_ERRORS: readonly ErrorCode[] = [
+  'conflict',
+  'wrong-type',
+  'bad-parameter',
+  'quota-exceeded',
+  'unauthorized',
+];
 const MISSED: readonly ErrorCode[] = ['overloaded', 'quorum-not-met', 'deadline-exceeded'];
 
 /** Classifies an error: some are the client's own, and not failures of the store. */

@@ -1,4 +1,5 @@
 import type { Semaphore } from '../../../core/semaphore.ts';
+import type { Bearer } from '../../serving/guard.ts';
 import type { RequestDeadline } from '../../serving/request-deadline.ts';
 import type { Service } from '../../serving/service.ts';
 import type { Step } from '../commands/command.ts';
@@ -11,8 +12,11 @@ export interface Task extends Step {
   onReply(reply: Reply): void;
 }
 
-/** A key, and the connection's settings when the command arrived. Later commands may change those before it runs. */
-export interface Target {
+/**
+ * A key, and the connection's login and settings when the command arrived. Later commands may change those before it
+ * runs. It can wait behind a blocked command for hours, so its token is checked again when it begins.
+ */
+export interface Target extends Bearer {
   readonly bucket: string;
   readonly key: string;
   readonly version: RespVersion;

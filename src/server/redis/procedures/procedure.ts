@@ -41,7 +41,11 @@ export async function runProcedure(
   const isWrite = writes.length > 0;
   const [{ bucket } = { bucket: '' }] = targets.values();
   try {
-    return await deps.service.admission.run(itemsDemand(bucket, targets.size, targets.size), () => run(keys));
+    return await deps.service.admission.run(itemsDemand(bucket, targets.size, targets.size), () => {
+      // Only here: a move that has begun must be completed or undone.
+      for (const target of targets.values()) deps.service.recheckPermission(target);
+      return run(keys);
+    });
   } catch (error) {
     if (error instanceof StoreError) return keys.failureOf(error, isWrite);
     throw error;

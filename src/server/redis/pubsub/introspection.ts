@@ -17,8 +17,10 @@ export function introspection(
 ): () => Promise<Reply> {
   const name = word.toUpperCase();
   const kind: SubscriptionKind = name === 'NUMPAT' ? 'pattern' : name.startsWith('SHARD') ? 'shard' : 'channel';
-  const census = (query: Partial<CensusQuery>) =>
-    relay.census({ bucket: user.bucket, kind, names: [], pattern: '*', ...query });
+  const census = (query: Partial<CensusQuery>) => {
+    service.recheckPermission(user);
+    return relay.census({ bucket: user.bucket, kind, names: [], pattern: '*', ...query });
+  };
   switch (name) {
     case 'CHANNELS':
     case 'SHARDCHANNELS': {

@@ -34,8 +34,8 @@ export class Publisher {
     this.open = undefined;
   }
 
-  publish(bucket: string, publication: Publication, done: Done): void {
-    const batch = this.open ?? this.newBatch(bucket);
+  publish(user: ChannelUser, publication: Publication, done: Done): void {
+    const batch = this.open ?? this.newBatch(user);
     batch.publications.push(publication);
     batch.dones.push(done);
     batch.bytes += publication.channel.length + publication.text.length;
@@ -75,14 +75,16 @@ export class Publisher {
     }
   }
 
-  private newBatch(bucket: string): Batch {
+  private newBatch(user: ChannelUser): Batch {
     const batch: Batch = { publications: [], dones: [], bytes: 0 };
     const close = (): void => {
       if (this.open === batch) this.open = undefined;
     };
     const work = (): Promise<Reply> => {
       close();
-      return this.relay.publish(bucket, batch.publications);
+      const rejection = this.service.guard?.rejection(user);
+      if (rejection !== undefined) return Promise.resolve(this.failureOf(rejection));
+      return this.relay.publish(user.bucket, batch.publications);
     };
     this.queue.addExclusive(work, (reply) => {
       close();
