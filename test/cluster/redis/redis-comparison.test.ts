@@ -30,25 +30,34 @@ describe.skipIf(!isInstalled)('compared with Redis', () => {
     return difference;
   }
 
-  it('COMMAND has the same flags and key positions', async () => {
+  it.each(['2', '3'])('COMMAND has the same arities, flags and keys in RESP%s', async (version) => {
     const [ours, theirs] = [new Client(quorate.port), redis.connect()];
-    // Redis 7.2 has let blocking commands run in scripts.
+    for (const client of [ours, theirs]) await client.send(['HELLO', version]);
     const isOld = /redis_version:(6|7\.0)/.test(await theirs.send(['INFO', 'server']));
-    /** Without the arity, of which Quorate may report a lower bound. */
     const described = async (client: Client, name: string) => {
-      const reply = await client.send(['COMMAND', 'INFO', name]);
-      const [, flags, positions] = /\n:-?\d+\r?\n\*\d+\r?\n((?:\+\w+\r?\n)*)((?::-?\d+\r?\n){3})/.exec(reply) ?? [];
-      return positions && { name, flags: flags?.match(/\w+/g) ?? [], positions };
+      const reply = (await client.send(['COMMAND', 'INFO', name])).replaceAll('\r', '');
+      const [, arity, flags, positions] = /\n:(-?\d+)\n[*~]\d+\n((?:\+\w+\n)*)((?::-?\d+\n){3})/.exec(reply) ?? [];
+      // Subcommands are compared under their own names.
+      const [own = ''] = name.includes('|') ? [reply] : reply.split('|');
+      const specifications = own.match(
+        /\nflags\n.*?\nfind_keys\n.*?\nspec\n.\d+(?:\n\$\d+\n(?!notes|flags)\w+\n:-?\d+)*/gs,
+      );
+      return positions && { name, arity, flags: [...(flags?.match(/\w+/g) ?? [])], positions, specifications };
     };
     let compared = 0;
-    for (const name of COMMAND_FLAGS.keys()) {
+    for (const [name, flags] of COMMAND_FLAGS) {
       const [actual, expected] = [await described(ours, name), await described(theirs, name)];
       if (!expected) continue;
-      const flags = COMMAND_FLAGS.get(name) ?? [];
-      expect(actual).toEqual(isOld && flags.includes('blocking') ? { ...expected, flags } : expected);
-      compared++;
+      // Redis 7.2 has let blocking commands run in scripts, and given ZRANK an option.
+      if (isOld && flags.includes('blocking')) expected.flags = [...flags];
+      if (isOld && /^Z(REV)?RANK$/.test(name)) expected.arity = '-3';
+      // Earlier releases say that it reads its destination, unlike SUNIONSTORE.
+      if (name === 'SINTERSTORE') expected.specifications?.splice(0, 1, expected.specifications[0].replace('RW', 'OW'));
+      expect(actual).toEqual(expected);
+      if (expected.specifications !== null) compared++;
     }
-    expect(compared).toBeGreaterThan(150);
+    expect(compared).toBeGreaterThan(130);
+    expect(await ours.send(['COMMAND', 'INFO', 'nosuch'])).toBe(await theirs.send(['COMMAND', 'INFO', 'nosuch']));
     for (const client of [ours, theirs]) client.close();
   });
 

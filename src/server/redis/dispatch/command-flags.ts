@@ -42,9 +42,13 @@ const NAMES_BY_FLAGS: Readonly<Record<string, string>> = {
   '': 'CLIENT CLUSTER CONFIG MEMORY OBJECT PUBSUB SCRIPT',
 };
 
-const wordsOf = (text: string): readonly string[] => text.match(/\S+/g) ?? [];
+export const wordsOf = (text: string): readonly string[] => text.match(/\S+/g) ?? [];
+
+/** Inverts a table that lists the names of commands under what they have in common. */
+export const byName = (table: Readonly<Record<string, string>>): ReadonlyMap<string, string> =>
+  new Map(Object.entries(table).flatMap(([common, names]) => wordsOf(names).map((name) => [name, common])));
 
 /** By upper-case name. That of a subcommand is like `OBJECT|ENCODING`. */
 export const COMMAND_FLAGS: ReadonlyMap<string, readonly string[]> = new Map(
-  Object.entries(NAMES_BY_FLAGS).flatMap(([flags, names]) => wordsOf(names).map((name) => [name, wordsOf(flags)])),
+  Array.from(byName(NAMES_BY_FLAGS), ([name, flags]) => [name, wordsOf(flags)]),
 );

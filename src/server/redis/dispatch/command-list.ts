@@ -1,11 +1,14 @@
 /** The replies of `COMMAND`, in which some libraries look up which arguments are keys. */
 
-import { CommandError } from '../commands/command-error.ts';
-import { Members, NULL_ARRAY, Pairs, type Reply, Status } from '../protocol/reply.ts';
+import { CommandError, unknownSubcommand, WrongArity } from '../commands/command-error.ts';
+import { Members, type Reply, Status } from '../protocol/reply.ts';
 import { COMMAND_FLAGS } from './command-flags.ts';
-import type { KeyPositions, KeyRow } from './key-rows.ts';
+import { type KeyPositions, type KeyRow, keyAt, keyCountOf } from './key-rows.ts';
+import { keySpecifications } from './key-specifications.ts';
 
-type Table = ReadonlyMap<string, Pick<KeyRow, 'arity'> & Partial<Pick<KeyRow, 'keys'>>>;
+type Row = Pick<KeyRow, 'arity'> & Partial<Pick<KeyRow, 'keys'>>;
+/** A name with a space is a subcommand, such as `OBJECT ENCODING`. Its row counts the arguments after both words. */
+type Table = ReadonlyMap<string, Row>;
 
 const NO_KEYS: KeyPositions = [0, 0, 0];
 /** These name no keys. But Redis reports their channels in the place of keys, since they belong to slots too. */
@@ -15,39 +18,72 @@ const SHARD_CHANNELS: Readonly<Record<string, KeyPositions>> = {
   SUNSUBSCRIBE: [1, -1, 1],
 };
 
-export function describeCommands(table: Table, [word, ...names]: readonly string[]): Reply {
-  // A name with a space is a subcommand, such as `OBJECT ENCODING`.
-  const listed = [...table.keys()].filter((name) => !name.includes(' '));
-  const described = (name: string): Reply => (table.has(name) ? rowOf(table, name) : NULL_ARRAY);
-  if (word === undefined) return listed.map(described);
+/** Errors: {@link CommandError}, also for what is not supported: a library would take an empty reply for a fact. */
+export function describeCommands(table: Table, [word = 'INFO', ...args]: readonly string[]): Reply {
+  const names = [...table.keys()];
+  const commands = names.filter((name) => !name.includes(' '));
+  const described = (name: string): Reply => {
+    const row = table.get(name);
+    return row === undefined ? null : describe(name, row, subcommandsOf(table, name).map(described));
+  };
   switch (word.toUpperCase()) {
     case 'INFO':
-      return (names.length === 0 ? listed : names.map((name) => name.toUpperCase().replace('|', ' '))).map(described);
+      return (args.length === 0 ? commands : args.map((name) => name.toUpperCase().replace('|', ' '))).map(described);
     case 'LIST':
-      return listed.map((name) => name.toLowerCase());
+      if (args.length > 0) throw new CommandError('ERR COMMAND LIST supports no options, such as FILTERBY');
+      return names.map((name) => reported(name).toLowerCase());
     case 'COUNT':
-      return listed.length;
+      if (args.length > 0) throw new WrongArity('command|count');
+      return commands.length;
     case 'GETKEYS':
-      return [...keysIn(table.get(names[0]?.toUpperCase() ?? '')?.keys ?? NO_KEYS, names), ...storedKeyOf(names)];
-    case 'DOCS':
-      return new Pairs([]);
+      return keysIn(table, args);
     default:
-      return [];
+      throw unknownSubcommand('COMMAND', word.slice(0, 64));
   }
 }
 
-/** `words`: a command with its name. */
-function keysIn([first, last, step, countAt]: KeyPositions, words: readonly string[]): readonly string[] {
-  const end = (last < 0 ? words.length + last : last) + 1;
-  const keys = first === 0 ? [] : words.slice(first, end).filter((_, at) => at % step === 0);
-  if (countAt !== undefined) return [...keys, ...words.slice(1).slice(countAt, countAt + Number(words[countAt]))];
-  if (keys.length === 0) throw new CommandError('ERR The command has no key arguments');
-  return keys;
+const reported = (name: string): string => name.replace(' ', '|');
+
+const subcommandsOf = (table: Table, name: string): readonly string[] =>
+  [...table.keys()].filter((other) => other.startsWith(`${name} `));
+
+/** A negative arity is a lower bound. ACL categories and tips are left empty. */
+function describe(name: string, row: Row, subcommands: readonly Reply[]): Reply {
+  const [min, max] = row.arity;
+  const shift = name.includes(' ') ? 1 : 0;
+  const arity = (min === max ? 1 : -1) * (1 + shift + min);
+  const flags = new Members((COMMAND_FLAGS.get(reported(name)) ?? []).map((flag) => new Status(flag)));
+  const [first, last, step, countAt] = subcommands.length > 0 ? NO_KEYS : (row.keys ?? SHARD_CHANNELS[name] ?? NO_KEYS);
+  const range = [first + shift, last + shift, step] as const;
+  const specifications = keySpecifications(reported(name), countAt === undefined ? range : [...range, countAt]);
+  return [reported(name).toLowerCase(), arity, flags, ...range, [], [], new Members(specifications), subcommands];
+}
+
+/** `words`: a command with its name. Errors: {@link CommandError}. */
+function keysIn(table: Table, words: readonly string[]): readonly string[] {
+  if (words.length === 0) throw new WrongArity('command|getkeys');
+  const nameLength = subcommandsOf(table, words[0]?.toUpperCase() ?? '').length > 0 ? 2 : 1;
+  const [name, args] = [words.slice(0, nameLength).join(' ').toUpperCase(), words.slice(nameLength)];
+  const row = table.get(name);
+  if (row === undefined) throw new CommandError('ERR Invalid command specified');
+  const { keys, arity } = row;
+  if (keys === undefined) throw new CommandError('ERR The command has no key arguments');
+  if (args.length < arity[0] || args.length > arity[1])
+    throw new CommandError('ERR Invalid number of arguments specified for command');
+  if (!hasValidCount(name, keys, args)) throw new CommandError('ERR Invalid arguments specified for command');
+  const placed = Array.from({ length: keyCountOf(keys, args) }, (_, index) => keyAt(keys, args, index) ?? '');
+  return name === 'SORT' ? [...placed, ...storedKeyOf(args)] : placed;
+}
+
+function hasValidCount(name: string, [, , , countAt]: KeyPositions, args: readonly string[]): boolean {
+  if (countAt === undefined) return true;
+  const count = args[countAt - 1] ?? '';
+  const min = COMMAND_FLAGS.get(name)?.includes('no_mandatory_keys') ? 0 : 1;
+  return /^\d+$/.test(count) && Number(count) >= min && countAt + Number(count) <= args.length;
 }
 
 /** The key of `SORT ... STORE`, which has no fixed position. */
-function storedKeyOf([name, _key, ...options]: readonly string[]): readonly string[] {
-  if (name?.toUpperCase() !== 'SORT') return [];
+function storedKeyOf([_key, ...options]: readonly string[]): readonly string[] {
   let stored: readonly string[] = [];
   for (let at = 0; at < options.length; at++) {
     const option = options[at]?.toUpperCase();
@@ -55,17 +91,4 @@ function storedKeyOf([name, _key, ...options]: readonly string[]): readonly stri
     if (option === 'STORE' || option === 'BY' || option === 'GET') at++;
   }
   return stored;
-}
-
-/** A negative arity is a lower bound. ACL categories, tips and key specifications are left empty. */
-function rowOf(table: Table, name: string): Reply {
-  const { arity: [min, max] = [0, 0], keys = SHARD_CHANNELS[name] ?? NO_KEYS } = table.get(name) ?? {};
-  const subcommands = [...table.keys()].filter((other) => other.startsWith(`${name} `));
-  const shift = name.includes(' ') ? 1 : 0;
-  const [first, last, step] = subcommands.length > 0 ? NO_KEYS : keys;
-  const arity = (min === max ? 1 : -1) * (1 + shift + min);
-  const reportedName = name.replace(' ', '|');
-  const flags = new Members((COMMAND_FLAGS.get(reportedName) ?? []).map((flag) => new Status(flag)));
-  const ofSubcommands = subcommands.map((subcommand) => rowOf(table, subcommand));
-  return [reportedName.toLowerCase(), arity, flags, first + shift, last + shift, step, [], [], [], ofSubcommands];
 }

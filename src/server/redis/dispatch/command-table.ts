@@ -20,6 +20,8 @@ type Flag =
   | 'while-subscribed'
   /** It cannot be one of a key's steps, or would change the bucket of commands that are already queued. */
   | 'not-in-multi'
+  /** Its handler rejects a wrong number of arguments, because that must also end the transaction. */
+  | 'checks-arity'
   /** Successive ones are sent to other nodes as one batch. */
   | 'publishes'
   /** A connection that begins with this word as plain text is left to the HTTP server. */
@@ -135,12 +137,11 @@ const ROWS: Readonly<Record<string, Command>> = {
   FLUSHALL: onDatabase([0, 1], space.flush, { access: 'write', isForAll: true }),
 
   MULTI: row([0, 0], (runner, _, done) => done(runner.multi())),
-  // Its handler rejects arguments, because that must also end the transaction.
-  EXEC: row([0, ANY], (runner, args, done) => runner.exec(args, done), 'not-first-inline'),
+  EXEC: row([0, 0], (runner, args, done) => runner.exec(args, done), 'checks-arity', 'not-first-inline'),
   DISCARD: row([0, 0], (runner, _, done) => done(runner.discard()), 'not-first-inline'),
   WATCH: { ...KEY_ROWS.WATCH, ...row([1, ANY], (runner, keys, done) => runner.watch(keys, done)) },
   UNWATCH: row([0, 0], (runner, _, done) => done(runner.unwatch()), 'not-first-inline'),
-  WAIT: row([0, ANY], (runner, args, done) => runner.wait(args, done), 'not-first-inline'),
+  WAIT: row([2, 2], (runner, args, done) => runner.wait(args, done), 'not-first-inline'),
 };
 
 /** By upper-case name, in the order in which `COMMAND` lists them. */

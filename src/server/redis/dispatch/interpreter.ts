@@ -44,7 +44,7 @@ function run(runner: CommandRunner, command: Command | undefined, name: string, 
     deps.metrics.count(command === undefined ? 'other' : name);
     if (command === undefined) throw unknownCommand(name);
     if (transaction !== undefined && command.flags.includes('not-in-multi')) throw notInMulti(name);
-    checkArity(name, command.arity, args);
+    if (!command.flags.includes('checks-arity')) checkArity(name, command.arity, args);
     const keys = command.keys === undefined ? 0 : keyCountOf(command.keys, args);
     if (keys > 1) runner.reserve(keys * OPERATION_BYTES);
     command.run(runner, args, done, name);
