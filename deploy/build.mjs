@@ -35,6 +35,7 @@ const fingerprint = fingerprintOfInputs();
 if (existsSync(STAMP) && readFileSync(STAMP, 'utf8') === fingerprint) process.exit(0);
 
 // Imported only now, since a clone that is built may have no development dependencies any more.
+await checkNodeVersion();
 const esbuild = await import('esbuild');
 const rolldown = await import('rolldown');
 
@@ -57,6 +58,18 @@ function fingerprintOfInputs() {
   };
   for (const path of INPUTS) add(path);
   return hash.digest('hex');
+}
+
+/** npm silently skips a native binding that does not accept this Node.js. Rolldown would then blame a bug of npm. */
+async function checkNodeVersion() {
+  const { default: semver } = await import('semver');
+  const supported = JSON.parse(readFileSync('package.json', 'utf8')).engines.node;
+  if (semver.satisfies(process.version, supported, { includePrerelease: true })) return;
+  console.error(
+    `Quorate needs Node.js ${supported}, but this is ${process.version}, for which npm does not install the bundler Rolldown.`,
+    'Switch to a supported version, and install again.',
+  );
+  process.exit(1);
 }
 
 /** Leaves the types to `npm run check`: checking them takes twice as long as compiling. */

@@ -1,6 +1,6 @@
 /**
- * A DER encoder for ASN.1 (X.690), limited to what certificates need. It parses nothing. The libraries `asn1js` and
- * `@peculiar/x509` (which has nine dependencies) need Node 20.19, whereas this package runs on every Node 20.
+ * A DER encoder for ASN.1 (X.690), limited to what certificates need. It parses nothing. The library
+ * `@peculiar/x509` would bring nine dependencies.
  */
 
 const TAG = {
