@@ -51,6 +51,8 @@ describe.skipIf(!isInstalled)('compared with Redis', () => {
       // Redis 7.2 has let blocking commands run in scripts, and given ZRANK an option.
       if (isOld && flags.includes('blocking')) expected.flags = [...flags];
       if (isOld && /^Z(REV)?RANK$/.test(name)) expected.arity = '-3';
+      // Later releases differ in the flag `denyoom` of these.
+      if (/^(HP?EXPIRE(AT)?|[PS]?SUBSCRIBE)$/.test(name)) expected.flags = [...flags];
       // Earlier releases say that it reads its destination, unlike SUNIONSTORE.
       if (name === 'SINTERSTORE') expected.specifications?.splice(0, 1, expected.specifications[0].replace('RW', 'OW'));
       expect(actual).toEqual(expected);
