@@ -12,9 +12,13 @@ import { clientOf } from '../remote-command.ts';
  * request: a client learns the ring only in the background, and the node may die before that.
  */
 export async function bulkClientOf(url: ClusterAddress, options: ClientOptions = {}): Promise<QuorateClient> {
-  const given = nodeUrls(url.urls, (url.token ?? url.ca) === undefined ? 'http' : 'https');
-  const urls = [...new Set([...given, ...(await membersAt(given, url))])];
-  return clientOf({ url: { ...url, urls } }, { ...options, ringAware: 'checked' });
+  return clientOf({ url: { ...url, urls: await nodesAt(url) } }, { ...options, ringAware: 'checked' });
+}
+
+/** The given URLs, and those of the members that respond at theirs. */
+export async function nodesAt(address: ClusterAddress): Promise<readonly string[]> {
+  const given = nodeUrls(address.urls, (address.token ?? address.ca) === undefined ? 'http' : 'https');
+  return [...new Set([...given, ...(await membersAt(given, address))])];
 }
 
 /** Empty if no node can name them. The command's own requests then report why, or wait for a starting cluster. */

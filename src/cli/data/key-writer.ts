@@ -18,9 +18,10 @@ import {
   dumpedKeyOf,
 } from '../load/dump-line.ts';
 import { hasExpired, withoutExpired } from '../load/expired-values.ts';
+import type { ClusterClock } from './cluster-clock.ts';
 import { KeyCount } from './key-count.ts';
 import { KeyCreator } from './key-creator.ts';
-import { KeyErrors, reportDelay } from './key-errors.ts';
+import { KeyErrors, mayBeApplied, reportDelay } from './key-errors.ts';
 import { PieceWrites, piecesOfLine } from './piece-writes.ts';
 
 export interface KeyToWrite extends DumpedKey {
@@ -30,6 +31,7 @@ export interface KeyToWrite extends DumpedKey {
 
 interface WriterOptions extends BatchOptions {
   readonly ifAbsent?: boolean | undefined;
+  readonly clock: Pick<ClusterClock, 'nowMs'>;
 }
 
 /** Limits of the writes in flight: the number of keys, and their bytes. */
@@ -67,6 +69,7 @@ export class KeyWriter {
   private keepsSiblings = false;
   private readonly options: BatchOptions;
   private readonly r: BatchOptions['r'];
+  private readonly clock: WriterOptions['clock'];
   private readonly pieces: PieceWrites;
   /** Only with `ifAbsent`. */
   private readonly creator: KeyCreator | undefined;
@@ -74,9 +77,10 @@ export class KeyWriter {
   private constructor(
     private readonly client: QuorateClient,
     private readonly bucket: string,
-    { r, ifAbsent = false, ...options }: WriterOptions,
+    { r, ifAbsent = false, clock, ...options }: WriterOptions,
     { hash64 }: Hashes,
   ) {
+    this.clock = clock;
     this.r = bulkWriteR({ r, w: options.w });
     this.options = { ...options, timeoutMs: BULK_TIMEOUT_MS };
     this.pieces = new PieceWrites(client, bucket, this.options, ifAbsent);
@@ -168,7 +172,7 @@ export class KeyWriter {
   private async writeLine(line: KeyToWrite): Promise<void> {
     // A read could miss the key's earlier line, if the quorums are small.
     if (this.creator !== undefined && (this.done.has(line.key) || this.present.has(line.key))) return;
-    const live = withoutExpired(line);
+    const live = withoutExpired(line, this.clock.nowMs());
     if (live === undefined) this.skipExpired(line);
     else if (live.piece !== undefined) await this.writePieces(live, [live.piece]);
     else if (this.creator !== undefined) await this.writeIfAbsent(live, this.creator);
@@ -282,7 +286,8 @@ export class KeyWriter {
       else await allOf(versions.map((version) => this.put(key, version, found.context)));
       return error;
     } catch (cause) {
-      return new Error(`${messageOf(error)}. The earlier value may have been deleted: ${messageOf(cause)}`, { cause });
+      const message = `${messageOf(error)}. The earlier value may have been deleted: ${messageOf(cause)}`;
+      return new AggregateError([error, cause], message);
     }
   }
 
@@ -307,7 +312,7 @@ export class KeyWriter {
     // With small quorums, that read may have missed a write.
     const confirmed = found.kind === 'value' ? await this.find(key, 'all').catch(() => found) : found;
     this.keepsSiblings ||= confirmed.kind === 'siblings';
-    if (confirmed.kind !== 'value' || key.versions.some(hasExpired)) return;
+    if (confirmed.kind !== 'value' || key.versions.some((one) => hasExpired(one, this.clock.nowMs()))) return;
     const advice = 'merge them into one value, or use a bucket with `conflict: siblings`';
     throw new Error(`only 1 of ${key.versions.length} siblings was stored: ${advice}`);
   }
@@ -364,8 +369,8 @@ const keepsExpiry = (found: ReadResult): boolean =>
 
 /** Waits for all writes even if one fails, because the key must not be written again while any is in flight. */
 async function allOf(writes: readonly Promise<unknown>[]): Promise<void> {
-  const results = await Promise.allSettled(writes);
-  for (const result of results) if (result.status === 'rejected') throw result.reason;
+  const errors = (await Promise.allSettled(writes)).flatMap((one) => (one.status === 'rejected' ? [one.reason] : []));
+  if (errors.length > 0) throw errors.find(mayBeApplied) ?? errors[0];
 }
 
 function jsonOf(content: Content): unknown {

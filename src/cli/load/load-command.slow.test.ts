@@ -13,6 +13,7 @@ import type { GetRequest, GetResult, WriteRequest, WriteResult } from '../../rep
 
 /**
  * A store that temporarily refuses some keys: `busy-...` once, and `unsure-...` three times with an unknown outcome.
+ * It stores `doubtful-...` with an unknown outcome, and refuses it from then on.
  */
 class BusyStore extends MemoryNodeApi {
   private readonly failures = new Map<string, number>();
@@ -30,7 +31,9 @@ class BusyStore extends MemoryNodeApi {
     const times = this.failures.get(key) ?? 0;
     this.failures.set(key, times + 1);
     if (key.startsWith('busy') && times < 1) throw new StoreError('overloaded', 'later', { outcome: 'not_applied' });
+    if (key.startsWith('doubtful') && times > 0) throw new StoreError('forbidden', 'no', { outcome: 'not_applied' });
     const written = await super.write(request);
+    if (key.startsWith('doubtful')) throw new StoreError('quorum-not-met', 'later', { outcome: 'unknown' });
     if (key.startsWith('unsure') && times < 3) throw new StoreError('quorum-not-met', 'later', { outcome: 'unknown' });
     return written;
   }
@@ -112,6 +115,12 @@ describe('quorate load', () => {
     expect([code, text]).toEqual([1, 'b: 1 key loaded, 2 expired, 1 line failed\n']);
     expect((await client.list('b')).keys).toEqual(['new', 'renewed']);
     expect((await run(['get', 'b', 'renewed'])).text).toBe('now');
+  });
+
+  it('does not count a line as failed if it may have been stored', async () => {
+    const { code, text } = await run(['load', 'b'], lines({ key: 'doubtful', value: 'v' }, { key: 'bad' }));
+    expect([code, text]).toEqual([1, 'b: 0 keys loaded, 1 line failed, 1 line with an unknown outcome\n']);
+    expect((await run(['get', 'b', 'doubtful'])).text).toBe('v');
   });
 
   it.each([0, 2 * 1024 * 1024])('uses the last line of a key that has not expired, %i bytes apart', async (gap) => {

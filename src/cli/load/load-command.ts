@@ -2,10 +2,12 @@ import { createReadStream, fstatSync, openSync } from 'node:fs';
 import type { Zone } from 'luxon';
 import type { BatchOptions } from '../../client/calls/call-options.ts';
 import { bucketPath } from '../../client/calls/object-path.ts';
+import { ClientError } from '../../client/client-error.ts';
 import { readableSize } from '../../core/text/readable-size.ts';
 import { FatalError, messageOf } from '../../platform/contracts/errors.ts';
 import { loadHashes } from '../../platform/system/hash.ts';
 import { bulkClientOf } from '../data/bulk-client.ts';
+import { ClusterClock } from '../data/cluster-clock.ts';
 import { KeyCount } from '../data/key-count.ts';
 import { type KeyToWrite, KeyWriter } from '../data/key-writer.ts';
 import { EXIT } from '../exit-codes.ts';
@@ -46,38 +48,49 @@ export async function load(bucket: string, file: string | undefined, options: Lo
   const source = file === undefined ? { chunks: process.stdin, bytes: undefined } : open(file);
   const client = await bulkClientOf(url, { batch: true });
   const { n } = await client.cluster();
-  const writer = await KeyWriter.of(client, bucket, { r, w, ifAbsent });
+  const clock = await ClusterClock.of(url);
+  const writer = await KeyWriter.of(client, bucket, { r, w, ifAbsent, clock });
   const status = new LiveLines({ isDelayed: true });
   try {
     const show = (text: string): void => status.show([`loading ${bucket}: ${text}`]);
-    await loadAll(source, new TargetBucket(client, bucket, n), writer, { ...options, zone }, show, status.isTerminal);
+    const target = new TargetBucket(client, bucket, n);
+    await loadAll(source, target, writer, { ...options, zone, clock }, show, status.isTerminal);
   } finally {
     await writer.close();
     status.show([]);
   }
-  const [written, errors] = [writer.written, writer.errors.count];
-  const failed = errors === 0 ? '' : `, ${countOf(errors, 'line')} failed`;
-  const leftAlone = ifAbsent ? `, ${readableCount(writer.leftAlone)} left alone` : '';
-  const expired = writer.expired === 0 ? '' : `, ${readableCount(writer.expired)} expired`;
-  await print(`${bucket}: ${countOf(written, 'key')} loaded${leftAlone}${expired}${failed}\n`);
-  return errors === 0 ? EXIT.ok : EXIT.error;
+  await print(`${bucket}: ${summaryOf(writer, options)}\n`);
+  return writer.errors.count === 0 ? EXIT.ok : EXIT.error;
+}
+
+function summaryOf({ written, leftAlone, expired, errors }: KeyWriter, { ifAbsent }: LoadOptions): string {
+  const failed = errors.count - errors.unknown;
+  const parts = [
+    `${countOf(written, 'key')} loaded`,
+    ifAbsent && `${readableCount(leftAlone)} left alone`,
+    expired > 0 && `${readableCount(expired)} expired`,
+    failed > 0 && `${countOf(failed, 'line')} failed`,
+    errors.unknown > 0 && `${countOf(errors.unknown, 'line')} with an unknown outcome`,
+  ];
+  return parts.filter(Boolean).join(', ');
 }
 
 async function loadAll(
   { chunks, bytes }: Source,
   target: TargetBucket,
   writer: KeyWriter,
-  options: Omit<LoadOptions, 'zone'> & { readonly zone: Zone | undefined },
+  options: Omit<LoadOptions, 'zone'> & { readonly zone: Zone | undefined; readonly clock: ClusterClock },
   show: (text: string) => void,
   withBar: boolean,
 ): Promise<void> {
+  const { ifAbsent, clock } = options;
   const beganMs = performance.now();
   /** By key: if a key occurs on several lines, the last one wins. With `ifAbsent`, and for pieces and expired lines, by line. */
   const keys = new Map<string | KeyToWrite, KeyToWrite>();
   const take = (line: KeyToWrite | DumpedBucket): void => {
     target.note(line);
     if (!('key' in line)) return;
-    const replaces = line.piece === undefined && !options.ifAbsent && withoutExpired(line) !== undefined;
+    const replaces = line.piece === undefined && !ifAbsent && withoutExpired(line, clock.nowMs()) !== undefined;
     if (replaces) keys.delete(line.key);
     keys.set(replaces ? line.key : line, line);
   };
@@ -107,13 +120,15 @@ async function loadAll(
   }
   try {
     for await (const chunk of decompressed(counted())) {
+      await clock.refresh();
       await file.push(chunk);
       await writeTaken();
       showProgress(done);
     }
+    await clock.refresh();
     await file.end();
   } catch (error) {
-    if (error instanceof FatalError) throw error;
+    if (error instanceof FatalError || error instanceof ClientError) throw error;
     writer.errors.report('the file', error);
   }
   await writeTaken();

@@ -5,6 +5,7 @@ import type { QuorateClient } from '../../client/quorate-client.ts';
 import { formatDot } from '../../core/causality/dot.ts';
 import { keyOf } from '../../core/ids.ts';
 import type { BackedUpKey } from '../../features/backups/backed-up-keys.ts';
+import type { ClusterClock } from '../data/cluster-clock.ts';
 import { entryOf, piecesOf } from '../data/dump-from-backup.ts';
 import { KeyCreator } from '../data/key-creator.ts';
 import { reportDelay } from '../data/key-errors.ts';
@@ -40,6 +41,7 @@ export class KeyUndo {
     private readonly bucket: string,
     private readonly later: LaterWrites,
     private readonly begun: BegunKeys,
+    private readonly clock: ClusterClock,
   ) {
     this.creator = new KeyCreator(client, bucket, WRITES, 'quorum', this.retries);
   }
@@ -47,7 +49,8 @@ export class KeyUndo {
   /** Undefined if the key has merely expired. Errors: ClientError. */
   async plan(changed: ChangedKey): Promise<KeyPlan | undefined> {
     const key = keyOf(changed.key);
-    const [wanted, bad] = [unexpired(changed.before), unexpired(changed.after)];
+    const nowMs = this.clock.nowMs();
+    const [wanted, bad] = [unexpired(changed.before, nowMs), unexpired(changed.after, nowMs)];
     if (wanted?.pages === undefined && areEqual(valuesOf(wanted), valuesOf(bad))) return undefined;
     const live = await this.retries.run(key, () => readLive(this.client, this.bucket, key));
     const progress = await this.retries.run(key, () => this.progressOf(key, live, wanted));
@@ -76,7 +79,7 @@ export class KeyUndo {
     if (first === undefined) {
       // In a linearizable bucket, an expiry is a delete.
       const [expired] = after?.siblings.filter(({ fencingToken }) => fencingToken !== undefined) ?? [];
-      const isWritten = writtenMs !== undefined && writtenMs < (expired?.expiresMs ?? Infinity);
+      const isWritten = writtenMs === 0 || this.clock.fromOwn(writtenMs ?? Infinity) < (expired?.expiresMs ?? Infinity);
       if (live.values.length > 0 || isWritten) return 'changed';
       return this.later.isComplete ? undefined : 'unknown';
     }
@@ -130,8 +133,8 @@ export class KeyUndo {
 const changesType = (wanted: BackedUpKey | undefined, present: BackedUpKey | undefined): boolean =>
   present?.siblings.some(({ merged }) => merged?.type !== wanted?.siblings[0]?.merged?.type) === true;
 
-function unexpired(found: BackedUpKey | undefined): BackedUpKey | undefined {
-  const siblings = found?.siblings.filter(({ expiresMs = Infinity }) => expiresMs > Date.now()) ?? [];
+function unexpired(found: BackedUpKey | undefined, nowMs: number): BackedUpKey | undefined {
+  const siblings = found?.siblings.filter(({ expiresMs = Infinity }) => expiresMs > nowMs) ?? [];
   return found && siblings.length > 0 ? { ...found, siblings } : undefined;
 }
 

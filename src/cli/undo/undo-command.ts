@@ -9,6 +9,7 @@ import { FatalError } from '../../platform/contracts/errors.ts';
 import { isoDate } from '../../platform/encoding/date-text.ts';
 import { loadHashes } from '../../platform/system/hash.ts';
 import { bulkClientOf } from '../data/bulk-client.ts';
+import { ClusterClock } from '../data/cluster-clock.ts';
 import { KeyErrors } from '../data/key-errors.ts';
 import { EXIT } from '../exit-codes.ts';
 import { describeFolder } from '../follow/follower-folder.ts';
@@ -82,7 +83,7 @@ export async function undo(bucket: string, options: UndoOptions): Promise<number
       later: await laterWrites(moments, { atMs: untilMs, keys: after }, range, checksum32),
       keys: () => changedKeys(before, after, range),
     };
-    const run = new Undo(client, bucket, changes, isExcepted, options);
+    const run = new Undo(client, bucket, changes, isExcepted, await ClusterClock.of(options.url), options);
     return await (yes ? run.write() : run.showPlan());
   } finally {
     await replay.close();
@@ -101,10 +102,11 @@ class Undo {
     private readonly bucket: string,
     private readonly changes: Changes,
     private readonly isExcepted: (key: string) => boolean,
+    private readonly clock: ClusterClock,
     { from, yes, list }: UndoOptions,
   ) {
     const begun = new BegunKeys(from, `${bucket} ${changes.sinceMs} ${changes.untilMs}`);
-    this.keys = new KeyUndo(client, bucket, changes.later, begun);
+    this.keys = new KeyUndo(client, bucket, changes.later, begun, clock);
     this.report = new UndoReport(yes ? 'done' : 'plan', list === true);
   }
 
@@ -169,6 +171,7 @@ class Undo {
     let count = 0;
     try {
       for (const { compared, changed } of this.changes.keys()) {
+        await this.clock.refresh();
         const outcomes = await Promise.allSettled(changed.map(treat));
         for (const [index, { key }] of changed.entries()) {
           const outcome = outcomes[index];

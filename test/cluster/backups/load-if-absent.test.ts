@@ -122,7 +122,7 @@ describe('a collection in pieces', () => {
     for (const id of cluster.ids) {
       const collection = new QuorateClient([cluster.url(id)], { ringAware: false }).collection(LINEARIZABLE, 'chained');
       const one = { contentType: CONTENT_TYPES.list, members: [id] };
-      const { etag = '' } = await collection.replace(one, { ifAbsent: true });
+      const { etag = '' } = await collection.replace(one, { ifAbsent: true, clock: { nowMs: Date.now } });
       const added = await collection.add(one, { ifMatch: etag });
       expect(added.etag).toBe((await client.get(LINEARIZABLE, 'chained')).etag);
       await client.delete(LINEARIZABLE, 'chained');
@@ -173,7 +173,7 @@ async function writeThrough(bucket: string, lines: readonly object[], { lostResp
   onTestFinished(() => proxy.close().closeAllConnections());
   await once(proxy.listen(0, '127.0.0.1'), 'listening');
   const proxied = new QuorateClient([`127.0.0.1:${(proxy.address() as AddressInfo).port}`], { ringAware: false });
-  const writer = await KeyWriter.of(proxied, bucket, { ifAbsent: true });
+  const writer = await KeyWriter.of(proxied, bucket, { ifAbsent: true, clock: { nowMs: Date.now } });
   const keys = lines
     .flatMap((line) => readDumpLine(Buffer.from(JSON.stringify(line))) ?? [])
     .filter((line) => 'key' in line);

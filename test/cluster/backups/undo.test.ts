@@ -9,6 +9,7 @@ import { TestClient } from '../../support/redis-server.ts';
 import { KIND_BUCKETS, writeEveryKind } from '../support/every-kind-of-value.ts';
 import { Follower, moment } from '../support/follower.ts';
 import { RealCluster } from '../support/real-cluster.ts';
+import { withClockAhead } from '../support/wrong-clock.ts';
 
 let cluster: RealCluster;
 let client: QuorateClient;
@@ -167,7 +168,7 @@ describe('after a bad deploy', () => {
 });
 
 describe('undo', () => {
-  it('leaves alone the keys of --except, and a live key whose old value has expired', async () => {
+  it('leaves alone the keys of --except, and a live key whose old value has expired, even with a slow clock', async () => {
     for (const key of ['ann/1', 'bob/1']) await client.put('erased', key, 'good');
     await client.put('erased', 'token', 'good', { ttl: '3s' });
     await client.put('erased', 'short', 'good', { ttl: '3s' });
@@ -177,7 +178,10 @@ describe('undo', () => {
     await eventually(async () => (await textOf('erased', 'short')) === undefined);
     const file = join(cluster.folder, 'erased.txt');
     writeFileSync(file, '\ufeffann/ \r\n\r\n');
-    expect((await undo('erased', since, await moment(), '--except', file, '--yes')).stdout).toBe(
+    const until = await moment();
+    await eventually(async () => (await undo('erased', since, until)).code === 0);
+    const { stdout } = await withClockAhead(-2, () => undo('erased', since, until, '--except', file, '--yes'));
+    expect(stdout).toBe(
       'left alone: "ann/1", because it is in --except\nleft alone: "token", because its old value has expired\n' +
         'erased: 1 key put back, 0 deleted, 2 left alone\n',
     );
