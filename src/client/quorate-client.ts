@@ -1,5 +1,4 @@
 import type { ClusterView } from '../admin/api.ts';
-import { parseExact, stringifyExact } from '../core/text/exact-json.ts';
 import type { CrdtType } from '../core/versions/version.ts';
 import { PATCH_TYPES } from '../platform/encoding/patch-types.ts';
 import { Bucket } from './admin/bucket.ts';
@@ -8,7 +7,6 @@ import {
   type BatchOptions,
   type ChangesOptions,
   type ClientOptions,
-  checkCall,
   checkConditions,
   checkOptions,
   type DeleteOptions,
@@ -35,6 +33,7 @@ import {
 } from './calls/client-calls.ts';
 import { isConditional, optionsFor } from './calls/conditions.ts';
 import { bucketPath, collectionPath, keyOfPath, objectPath, typePath } from './calls/object-path.ts';
+import { copyOptions, readOptions } from './calls/read-options.ts';
 import { badOption, ClientError, undefinedOn } from './client-error.ts';
 import { degradedAsOne } from './degrade/degrade-options.ts';
 import type { TurnKind } from './key-order/key-line.ts';
@@ -98,7 +97,7 @@ import {
   withoutContent,
   writeResult,
 } from './values/results.ts';
-import { encodeValue, hasBytes, type StoredValue } from './values/stored-value.ts';
+import { copyOfJson, encodeValue, hasBytes, type StoredValue } from './values/stored-value.ts';
 
 const LINES_TYPE = 'application/x-ndjson';
 
@@ -156,7 +155,7 @@ export class QuorateClient extends ClusterAdmin {
    * if (read.kind === 'value') console.log(read.json());
    */
   async get(bucket: string, key: string, options: ReadOptions = {}): Promise<ReadResult> {
-    checkCall(options, 'read');
+    options = readOptions(options, 'read');
     const alone = (call: ReadOptions) => this.getAlone(targetOf(bucket, key), call);
     if (this.sharing !== undefined && options.dot === undefined && !options.degrade)
       return this.sharing.get(bucket, key, options, alone);
@@ -178,7 +177,7 @@ export class QuorateClient extends ClusterAdmin {
    * @example await client.put('carts', '42', { json: ['milk'] }, { ttl: '30d' });
    */
   async put(bucket: string, key: string, value: StoredValue, options: PutOptions = {}): Promise<WriteResult> {
-    checkCall(options, 'write');
+    options = readOptions(options, 'write');
     const encoded = encodeValue(value);
     const itemOf = (call: SentOptions): SentItem =>
       hasBytes(encoded) ? putItem(key, encoded, call) : { op: 'put', key };
@@ -206,7 +205,7 @@ export class QuorateClient extends ClusterAdmin {
    * @example await client.delete('carts', '42');
    */
   async delete(bucket: string, key: string, options: DeleteOptions = {}): Promise<WriteResult> {
-    checkCall(options, 'write');
+    options = readOptions(options, 'write');
     const alone = (call: SentOptions) => this.deleteAlone(bucket, key, call);
     return this.writeInTurn(bucket, key, options, (call) => deleteItem(key, call), alone);
   }
@@ -220,7 +219,7 @@ export class QuorateClient extends ClusterAdmin {
    * delete.
    */
   async touch(bucket: string, key: string, options: TouchOptions = {}): Promise<WriteResult | undefined> {
-    checkOptions(options, 'touch');
+    options = readOptions(options, 'touch');
     checkConditions(options, 'write');
     const send = (call: SentOptions) => this.sendTouch(targetOf(bucket, key), call);
     // Only linearizable buckets accept an idempotency key here. Without a condition, a touch can be repeated as it is.
@@ -274,7 +273,7 @@ export class QuorateClient extends ClusterAdmin {
   }
 
   private async sendPatch(bucket: string, key: string, sent: SentPatch, options: PatchOptions): Promise<PatchResult> {
-    checkCall(options, 'patch');
+    options = readOptions(options, 'patch');
     const [target, body] = [targetOf(bucket, key), Buffer.from(patchText(sent))];
     const call = { ...options, r: undefined, meta: undefined, contentType: PATCH_TYPES[sent.op] };
     const send = (name: WriteId) => this.calls.write('PATCH', target, { ...call, ...name }, { body }, true);
@@ -300,7 +299,7 @@ export class QuorateClient extends ClusterAdmin {
     options?: UpdateOptions,
   ): Promise<UpdateResult<Next>>;
   async update(bucket: string, key: string, next: UpdateFunction, options: UpdateOptions = {}): Promise<ReadResult> {
-    checkCall(options, 'update');
+    options = readOptions(options, 'update');
     return this.keyOrder.run(bucket, [key], 'exclusive', options, (inTurn, admitLaterCalls) =>
       degradedAsOne(inTurn, (call) => {
         const alone = (sent: ReadOptions) => this.getAlone(targetOf(bucket, key), { ...sent, dot: undefined });
@@ -352,19 +351,15 @@ export class QuorateClient extends ClusterAdmin {
     const path = `${bucket}/${key}`;
     return {
       get: async (options = {}) => {
-        checkCall(options, 'read');
+        options = readOptions(options, 'read');
         return this.keyOrder.run(bucket, [key], 'read', { ...options, dot: undefined }, (call) =>
           this.getAlone(target, call),
         );
       },
       operate: async (operation, options = {}, returnsValue = false) => {
-        checkCall(options, 'write', ['keepTtl']);
+        options = readOptions(options, 'write', ['keepTtl']);
         const encoded = encodeValue({ json: operation });
-        // For a batch: the same as in a single request, even if the program changes it while the call waits.
-        const sent = {
-          type,
-          operation: this.isBatching ? (parseExact(stringifyExact(operation)) as object) : operation,
-        };
+        const sent = { type, operation: this.isBatching ? copyOfJson(operation) : operation };
         const callOptions = { ...options, contentType: undefined, meta: undefined };
         const alone = async (name: Partial<WriteId>): Promise<ReadResult> =>
           readResult(await this.calls.write('POST', target, { ...callOptions, ...name }, encoded, returnsValue), path);
@@ -440,7 +435,7 @@ export class QuorateClient extends ClusterAdmin {
     items: readonly BatchItem[],
     options: BatchOptions = {},
   ): Promise<readonly BatchResult[]> {
-    checkCall(options, 'batch');
+    options = readOptions(options, 'batch');
     checkItems(items);
     const sent = Promise.all(items.map((item) => sentItem(bucket, item)));
     // Its error is thrown in the batch's turn.
@@ -460,7 +455,7 @@ export class QuorateClient extends ClusterAdmin {
 
   /** Writes a value like `put`, under a key that the server generates. */
   async post(bucket: string, value: StoredValue, options: PostOptions = {}): Promise<PostResult> {
-    checkCall(options, 'write', ['prefix']);
+    options = readOptions(options, 'write', ['prefix']);
     const target = { path: bucketPath(bucket), bucket, prefix: options.prefix };
     const response = await this.calls.write('POST', target, optionsFor(`${bucket}/`, options), encodeValue(value));
     const key = keyOfPath(bucket, response.headers.get('location') ?? '');
@@ -473,8 +468,7 @@ export class QuorateClient extends ClusterAdmin {
    * @example const { keys, cursor } = await client.list('users', { prefix: 'a', limit: 20 });
    */
   async list(bucket: string, options: ListOptions = {}): Promise<ListPage> {
-    checkOptions(options, 'list');
-    return this.pageOf(bucket, options);
+    return this.pageOf(bucket, readOptions(options, 'list'));
   }
 
   private async pageOf(bucket: string, options: ListOptions & ScanPosition): Promise<ListPage> {
@@ -502,8 +496,7 @@ export class QuorateClient extends ClusterAdmin {
 
   /** All pages of a bucket, unordered: in a large bucket, several partitions are read in parallel. */
   scan(bucket: string, options: ScanOptions = {}): AsyncGenerator<ListPage, void> {
-    checkOptions(options, 'scan');
-    return this.scanUntil(undefined, bucket, options);
+    return this.scanUntil(undefined, bucket, readOptions(options, 'scan'));
   }
 
   private scanUntil(signal: AbortSignal | undefined, bucket: string, options: ScanOptions) {
@@ -520,7 +513,7 @@ export class QuorateClient extends ClusterAdmin {
    * {@link scan}.
    */
   lines(bucket: string, options: ScanOptions = {}): AsyncGenerator<ListedLines, void> {
-    checkOptions(options, 'scan');
+    options = readOptions(options, 'scan');
     return linesInOrder(
       async (position) => this.listAs(bucket, { ...options, ...position }, LINES_TYPE, listedLines),
       () => this.partitionsToScan(bucket, options),
@@ -536,16 +529,23 @@ export class QuorateClient extends ClusterAdmin {
   }
 
   /** Iterates over all keys of a bucket. */
-  async *keys(bucket: string, options: KeysOptions = {}): AsyncGenerator<string, void> {
-    checkOptions(options, 'keys');
-    for await (const { keys } of allPages((page) => this.list(bucket, page), options)) yield* keys;
+  keys(bucket: string, options: KeysOptions = {}): AsyncGenerator<string, void> {
+    return this.allListed(bucket, copyOptions(options, 'keys'), 'keys');
   }
 
   /** Like {@link keys}, with their values. */
-  async *entries(bucket: string, options: KeysOptions = {}): AsyncGenerator<ListedEntry, void> {
+  entries(bucket: string, options: KeysOptions = {}): AsyncGenerator<ListedEntry, void> {
+    return this.allListed(bucket, copyOptions(options, 'keys'), 'entries');
+  }
+
+  private async *allListed<Part extends 'keys' | 'entries'>(
+    bucket: string,
+    options: KeysOptions,
+    part: Part,
+  ): AsyncGenerator<ListPage[Part][number], void> {
     checkOptions(options, 'keys');
-    const pages = allPages((page) => this.list(bucket, page), { ...options, values: true });
-    for await (const { entries } of pages) yield* entries;
+    const listed = { ...options, values: part === 'entries' || undefined };
+    for await (const page of allPages((one) => this.list(bucket, one), listed)) yield* page[part];
   }
 
   /**
@@ -555,7 +555,7 @@ export class QuorateClient extends ClusterAdmin {
    * @example const count = await client.deletePrefix('files', 'tenant-7/');
    */
   async deletePrefix(bucket: string, prefix: string, options: DeletePrefixOptions = {}): Promise<number> {
-    checkOptions(options, 'deletePrefix');
+    options = readOptions(options, 'deletePrefix');
     // An empty prefix is more likely an empty variable.
     if (typeof prefix !== 'string' || prefix === '')
       throw badOption('prefix: expected text that is not empty. To delete all keys, use bucket(name).delete()');
@@ -574,8 +574,7 @@ export class QuorateClient extends ClusterAdmin {
    * for await (const event of feed) if (event.kind === 'change') console.log(event.key);
    */
   changes(bucket: string, options: ChangesOptions = {}): ChangeFeed {
-    checkOptions(options, 'changes');
-    const { since, signal, ...query } = options;
+    const { since, signal, ...query } = readOptions(options, 'changes');
     const target = `${bucketPath(bucket, 'changes')}${queryString(query)}`;
     const feed = { bucket, target, since: since ?? 'now', signal, deadlineMs: this.calls.deadlineMs };
     return startFeed(feed, (from) => changeFeed(from, this.order, this.credentials));

@@ -77,7 +77,7 @@ export class Bucket {
     const { signal, onUnconfirmed = () => {} } = options;
     if (typeof onUnconfirmed !== 'function')
       throw badOption(`onUnconfirmed: expected a function, not ${String(onUnconfirmed)}`);
-    const { unconfirmed, noLeader } = await new PropertyChange(this.calls, this.name, changes, signal).run();
+    const { unconfirmed, noLeader } = await new PropertyChange(this.calls, this.name, { ...changes }, signal).run();
     if (noLeader !== undefined) onUnconfirmed(unconfirmed, noLeader);
     else if (unconfirmed.length > 0) onUnconfirmed(unconfirmed);
   }

@@ -226,7 +226,7 @@ const EVERY_CALL = ['timeoutMs', 'sloppy', 'signal'] as const;
 const DEGRADE = ['degrade', 'onDegraded'] as const;
 const OF_WRITE = ['w', 'pw', 'contentType', 'meta', 'ttl', 'expires', ...DEGRADE] as const;
 
-const OPTIONS = {
+export const OPTIONS = {
   client: namesOf<ClientOptions>()('deadlineMs', 'ringAware', 'batch', 'hedge', 'retryWrites', 'token', 'ca'),
   read: namesOf<ReadOptions>()('r', 'pr', 'dot', ...DEGRADE, ...EVERY_CALL),
   write: namesOf<PutOptions>()(
@@ -260,6 +260,8 @@ const OPTIONS = {
   signal: ['signal'],
 };
 
+export type OptionsKind = keyof typeof OPTIONS;
+
 /** A result may be passed as the options of the next call, which uses the fields that it knows. */
 export const RESULT_FIELDS = namesOf<
   Record<Exclude<FieldsOf<ReadResult | PostResult | Sibling>, 'text' | 'json'>, true>
@@ -292,8 +294,8 @@ type FieldsOf<Union> = Union extends unknown ? keyof Union : never;
 const MS_MAX = 2_000_000_000;
 
 /** Errors: {@link ClientError} `bad-parameter` for an unknown option, and for an invalid time or signal. */
-export function checkOptions(options: object, kind: keyof typeof OPTIONS, more?: readonly string[]): void {
-  rejectUnknown(options, more ? [...more, ...OPTIONS[kind]] : OPTIONS[kind], kind in UNSUPPORTED ? SHARED : []);
+export function checkOptions(options: object, kind: OptionsKind, more?: readonly string[]): void {
+  rejectUnknown(options, more ? [...more, ...OPTIONS[kind]] : OPTIONS[kind], isCallOnKeys(kind) ? SHARED : []);
   const { deadlineMs, timeoutMs, signal, hedge, retryWrites, keep, attempts }: ClientOptions & UpdateOptions = options;
   checkDuration('deadlineMs', deadlineMs);
   checkDuration('timeoutMs', timeoutMs);
@@ -324,11 +326,7 @@ const UNSUPPORTED = {
   ],
 } as const;
 
-/** Checks the options of a call on keys. Errors: those of {@link checkOptions} and {@link checkConditions}. */
-export function checkCall(options: object, kind: keyof typeof UNSUPPORTED, more?: readonly string[]): void {
-  checkOptions(options, kind, more);
-  checkConditions(options, kind);
-}
+export const isCallOnKeys = (kind: OptionsKind): kind is keyof typeof UNSUPPORTED => kind in UNSUPPORTED;
 
 /** Errors: {@link ClientError} `bad-parameter` for a condition that would otherwise have no effect. */
 export function checkConditions(options: object, kind: keyof typeof UNSUPPORTED): void {

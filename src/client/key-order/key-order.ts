@@ -37,10 +37,8 @@ export class KeyOrder {
     call: OrderedCall<Options, Result>,
   ): Promise<Result> {
     if (!this.isEnabled || keys.length === 0) return call(options, doNothing);
-    let sent = options;
-    const turn = new Turn(this.lines, kind, (leave) => ({ result: call(sent, leave) }));
-    // The program may change its options while the call waits.
-    if (!turn.lineUp(bucket, keys, options, this.deadlineMs)) sent = { ...options };
+    const turn = new Turn(this.lines, kind, (leave) => ({ result: call(options, leave) }));
+    turn.lineUp(bucket, keys, options, this.deadlineMs);
     return turn.result;
   }
 
@@ -87,8 +85,7 @@ class Turn<Result> implements LinedCall {
     });
   }
 
-  /** Returns whether the call has begun at once. */
-  lineUp(bucket: string, keys: readonly string[], { timeoutMs, signal }: WaitOptions, deadlineMs: number): boolean {
+  lineUp(bucket: string, keys: readonly string[], { timeoutMs, signal }: WaitOptions, deadlineMs: number): void {
     this.missing = keys.length;
     this.places = keys.map((key) => {
       const id = `${bucket}/${key}`;
@@ -96,10 +93,9 @@ class Turn<Result> implements LinedCall {
       return { line, place: line.enter(this) };
     });
     for (const { line } of this.places) line.advance();
-    if (this.hasBegun) return true;
+    if (this.hasBegun) return;
     this.limitWait(performance.now(), timeoutMs ?? deadlineMs, deadlineMs);
     this.ignoreSignal = whenAborted(signal, () => this.abort());
-    return this.hasBegun;
   }
 
   /** Starts the call synchronously: a tick later, the next call of its line could overtake it. */

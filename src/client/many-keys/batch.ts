@@ -1,5 +1,5 @@
 import { bufferOf, isWellFormed } from '../../core/bytes.ts';
-import { stringifyExact, trackRounding } from '../../core/text/exact-json.ts';
+import { isJsonObject, stringifyExact, trackRounding } from '../../core/text/exact-json.ts';
 import type { CrdtType } from '../../core/versions/version.ts';
 import { httpDate } from '../../platform/encoding/date-text.ts';
 import { packDocument } from '../../platform/encoding/message-pack.ts';
@@ -15,6 +15,7 @@ import {
 import { contextOf, optionsFor, sentConditions, valueContext } from '../calls/conditions.ts';
 import { definedEntries, definedFields } from '../calls/defined-fields.ts';
 import { checkBucketAndKey } from '../calls/object-path.ts';
+import { copyOptions } from '../calls/read-options.ts';
 import { badOption, ClientError, withOutcome } from '../client-error.ts';
 import { badResponse, describedProblem, type Fields, fieldsOf, type NodeResponse } from '../requests/response.ts';
 import { patchText, type SentPatch } from '../values/patches.ts';
@@ -29,7 +30,7 @@ import {
   withContent,
   withoutContent,
 } from '../values/results.ts';
-import { bytesOf, type EncodedBytes, encodeValue, hasBytes, type StoredValue } from '../values/stored-value.ts';
+import { bytesOf, copyOfJson, type EncodedBytes, encodeValue, hasBytes, type StoredValue } from '../values/stored-value.ts';
 import { decodedBody, PACKED_OR_JSON } from './decoded-body.ts';
 
 export type BatchItem =
@@ -139,13 +140,26 @@ export function sentItem(bucket: string, item: BatchItem): SentItem | Promise<Se
   checkBucketAndKey(bucket, key);
   if (op === 'get') return { op, key };
   if (op === 'delete') return deleteItem(key, item);
-  // MessagePack would lose the same values as JSON does.
-  if (op === 'update' && item.type === 'map') encodeValue({ json: item.operation });
-  if (op === 'update') return updateItem(key, item, item);
+  if (op === 'update') return updateItem(key, { type: item.type, operation: copyOfOperation(item) }, item);
   if (op !== 'put') return patchItem(key, item);
   const encoded = encodeValue(item.value);
-  const put = (bytes: EncodedBytes): SentItem => putItem(key, bytes, optionsFor(`${bucket}/${key}`, item));
-  return hasBytes(encoded) ? put(encoded) : bytesOf(encoded).then(put);
+  const options = optionsFor(`${bucket}/${key}`, item);
+  if (hasBytes(encoded)) return putItem(key, encoded, options);
+  const copy = copyOptions(options, 'write');
+  return bytesOf(encoded).then((bytes) => putItem(key, bytes, copy));
+}
+
+/** An invalid operation of a counter or set stays as it is, so that only its item fails. Errors: `bad-body`. */
+function copyOfOperation({ type, operation }: CrdtOperation): object {
+  if (type === 'map') {
+    // MessagePack would lose the same values as JSON does.
+    encodeValue({ json: operation });
+    return copyOfJson(operation);
+  }
+  if (!isJsonObject(operation)) return operation;
+  const copy: Record<string, unknown> = { ...operation };
+  for (const name in copy) if (Array.isArray(copy[name])) copy[name] = [...copy[name]];
+  return copy;
 }
 
 export function deleteItem(key: string, options: VersionOptions): SentItem {

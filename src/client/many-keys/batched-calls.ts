@@ -36,9 +36,7 @@ export async function writeInBatch(
   checkBucketAndKey(bucket, item.key);
   const { w, pw, sloppy, timeoutMs, signal, isFirstAttempt } = given;
   const options = { w, pw, sloppy, timeoutMs, signal, ...(isFirstAttempt !== undefined && { isFirstAttempt }) };
-  // The program may change its options before the call is sent.
-  const copy = { ...given };
-  const written = async () => ({ kind: 'written', ...(await alone(copy)) }) as const;
+  const written = async () => ({ kind: 'written', ...(await alone(given)) }) as const;
   const { kind: _, ...result } = await batching.add({ bucket, item, options, alone: written });
   return result;
 }

@@ -66,19 +66,17 @@ export class CallSharing {
   async write(
     bucket: string,
     item: SentItem,
-    given: SentOptions,
+    options: SentOptions,
     alone: (options: SentOptions) => Promise<WriteResult>,
   ): Promise<WriteResult> {
-    const { w, pw, sloppy, timeoutMs, signal, isFirstAttempt } = given;
+    const { w, pw, sloppy, timeoutMs, signal, isFirstAttempt } = options;
     // A request cannot take back one of its writes.
-    if (signal) return alone(given);
+    if (signal) return alone(options);
     checkBucketAndKey(bucket, item.key);
-    // The program may change its options before the call is sent.
-    const options = { ...given };
     const kind = `${item.idempotencyKey === undefined ? 'plain' : 'keyed'} ${isFirstAttempt} ${w} ${pw}`;
     const call = { item, bytes: sizeOf(item), signal: undefined };
     const verdict = await this.add(bucket, kind, { w, pw, sloppy, timeoutMs, isFirstAttempt }, call);
-    if (verdict.kind === 'alone') return alone(Object.assign(options, { shared: verdict.shared }));
+    if (verdict.kind === 'alone') return alone(verdict.shared ? { ...options, shared: verdict.shared } : options);
     const { kind: _, ...result } = verdict;
     return result;
   }

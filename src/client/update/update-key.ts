@@ -139,12 +139,16 @@ async function runRounds(next: UpdateFunction, calls: UpdateCalls, lineUp: () =>
   }
 }
 
+const isPromise = (value: unknown): value is Promise<unknown> => typeof Object(value).then === 'function';
+
 /** Errors: those of the function; `bad-body`. */
 async function changeBy(next: UpdateFunction, values: readonly Content[], calls: UpdateCalls): Promise<Change> {
   const result = next(values);
+  const isAsync = isPromise(result);
   // An async function may call the client for this very key.
-  if (typeof Object(result).then === 'function') calls.admitLaterCalls?.();
-  const returned = await result;
+  if (isAsync) calls.admitLaterCalls?.();
+  // Any other result is read at once: the function of another update may reuse the same object.
+  const returned = isAsync ? await result : result;
   if (returned === UNCHANGED) return 'none';
   if (returned !== DELETE && returned !== undefined) return bytesOf(encodeValue(returned));
   if (values.length === 0) return 'none';

@@ -1,6 +1,7 @@
-import { checkCall, type PutOptions, type ReadOptions } from '../calls/call-options.ts';
+import type { PutOptions, ReadOptions } from '../calls/call-options.ts';
 import { type ClientCalls, type KeyTarget, queryString, type WriteId, writeOnce } from '../calls/client-calls.ts';
 import { keyHeader } from '../calls/key-header.ts';
+import { copyOptions, readOptions } from '../calls/read-options.ts';
 import { ClientError } from '../client-error.ts';
 import { reasonOf } from '../http/reason-of.ts';
 import type { KeyOrder } from '../key-order/key-order.ts';
@@ -51,8 +52,12 @@ export class Collection {
    * Yields one version of the collection; nothing if the key has no value. If it throws after the first piece, read
    * again from the start. Errors: `wrong-type` for any other value.
    */
-  async *pieces(options: Pick<ReadOptions, 'r' | 'signal'> = {}): AsyncGenerator<ReadPiece, void> {
-    checkCall(options, 'read');
+  pieces(options: Pick<ReadOptions, 'r' | 'signal'> = {}): AsyncGenerator<ReadPiece, void> {
+    return this.read(copyOptions(options, 'read'));
+  }
+
+  private async *read(options: ReadOptions): AsyncGenerator<ReadPiece, void> {
+    options = readOptions(options, 'read');
     const controller = new AbortController();
     const forget = whenAborted(options.signal, () => controller.abort());
     try {
@@ -82,7 +87,7 @@ export class Collection {
     { contentType, members }: Piece,
     options: PieceOptions,
   ): Promise<WriteResult> {
-    checkCall(options, 'write');
+    options = readOptions(options, 'write');
     const body = encodeValue({ json: members });
     const response = await this.keyOrder.run(this.target.bucket, [this.target.key], 'exclusive', options, (call) => {
       const send = (id: WriteId) => this.calls.write(method, this.target, { ...call, ...id, contentType }, body);

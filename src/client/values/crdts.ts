@@ -1,7 +1,8 @@
 import { isJsonObject } from '../../core/text/exact-json.ts';
 import type { CrdtType } from '../../core/versions/version.ts';
-import { checkCall, type KeepTtlOption, type PutOptions, type ReadOptions } from '../calls/call-options.ts';
+import type { KeepTtlOption, PutOptions, ReadOptions } from '../calls/call-options.ts';
 import { isConditional } from '../calls/conditions.ts';
+import { readOptions } from '../calls/read-options.ts';
 import { badArgument, badOption, ClientError } from '../client-error.ts';
 import type { TurnKind } from '../key-order/key-line.ts';
 import { fieldsOf } from '../requests/response.ts';
@@ -94,8 +95,7 @@ export class Counter extends CrdtHandle {
    * Errors: `precondition-failed`, if the sum would be out of bounds.
    */
   async increment(by = 1, options: IncrementOptions = {}): Promise<number> {
-    checkCall(options, 'write', ['min', 'max', 'keepTtl']);
-    const { min, max, ...call } = options;
+    const { min, max, ...call } = readOptions(options, 'write', ['min', 'max', 'keepTtl']);
     const operation = { increment: by, ...(min !== undefined && { min }), ...(max !== undefined && { max }) };
     return jsonIn<number>(await this.key.operate(operation, call, /* returnsValue */ true)) ?? 0;
   }

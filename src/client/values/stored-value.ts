@@ -1,6 +1,6 @@
 import { types } from 'node:util';
 import { isWellFormed } from '../../core/bytes.ts';
-import { ExactNumber, stringifyExact } from '../../core/text/exact-json.ts';
+import { ExactNumber, parseExact, stringifyExact } from '../../core/text/exact-json.ts';
 import { messageOf } from '../../platform/contracts/errors.ts';
 import { badArgument, type ClientError } from '../client-error.ts';
 import { hasPrivateState } from './private-state.ts';
@@ -54,6 +54,9 @@ export function patchJson(patch: unknown): string {
   }
 }
 
+/** What a node would read of this document. */
+export const copyOfJson = (document: object): object => parseExact(stringifyExact(document)) as object;
+
 const badValue = (cause: unknown): ClientError => badArgument('bad-body', 'Bad value', messageOf(cause), { cause });
 
 export function hasBytes(encoded: EncodedValue): encoded is EncodedBytes {
@@ -90,8 +93,16 @@ function bodyOf(value: unknown): EncodedValue['body'] {
   // Copies the bytes: the call may have to wait, and every node that is asked must get the same ones.
   if (types.isAnyArrayBuffer(value)) return new Uint8Array(value).slice();
   if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice();
-  if (value instanceof Blob || value instanceof FormData || value instanceof URLSearchParams) return value;
+  if (value instanceof Blob) return value;
+  if (value instanceof URLSearchParams) return new URLSearchParams(value);
+  if (value instanceof FormData) return copyOfForm(value);
   throw new TypeError(`expected text or bytes, found ${nameOf(value)}: pass { json: value } to store a document`);
+}
+
+function copyOfForm(form: FormData): FormData {
+  const copy = new FormData();
+  for (const [name, field] of form) copy.append(name, field);
+  return copy;
 }
 
 function textBytes(text: string): Uint8Array {
