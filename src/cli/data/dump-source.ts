@@ -31,7 +31,7 @@ export interface DumpSource {
 /** Errors of all methods: ClientError. */
 export function clusterSource(client: QuorateClient, bucket: string, prefix: string | undefined): DumpSource {
   return {
-    properties: async () => (await client.bucket(bucket).ownProperties({ prefix })) ?? {},
+    properties: () => client.bucket(bucket).ownProperties({ prefix }),
     async *pages() {
       for await (const page of client.lines(bucket, { prefix, r: 'quorum', values: true, timeoutMs: BULK_TIMEOUT_MS }))
         yield { entries: entriesIn(page.lines), complete: page.complete };

@@ -31,7 +31,7 @@ export async function planBucket(
   if (deletionsBetween(until, latest, bucket) > 0)
     throw new FatalError(`${bucket} was deleted after --until: expected a time after that`, EXIT.unmet);
   const old = dumpedProperties(since.buckets.get(bucket) ?? {});
-  const own = dumpedProperties((await client.bucket(bucket).ownProperties({ prefix })) ?? {});
+  const own = dumpedProperties(await client.bucket(bucket).ownProperties({ prefix }));
   if (deletionsBetween(since, until, bucket) === 0) {
     if ((own.conflict === 'linearizable') === (old.conflict === 'linearizable') || !since.buckets.has(bucket))
       return { isLww: own.conflict === 'lww', properties: {}, limits: {} };

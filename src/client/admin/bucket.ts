@@ -4,8 +4,8 @@ import type { UsageOfBucket } from '../../replication/coordinator/api.ts';
 import { checkOptions, namesOf, rejectUnknown, type SignalOption } from '../calls/call-options.ts';
 import { type ClientCalls, queryString } from '../calls/client-calls.ts';
 import { badOption, type ClientError } from '../client-error.ts';
-import { documentOf, problemOf } from '../requests/response.ts';
-import { type BucketChanges, ownPropertiesOf, PropertyChange } from './property-change.ts';
+import { badResponse, documentOf, jsonOf, problemOf } from '../requests/response.ts';
+import { type BucketChanges, PropertyChange } from './property-change.ts';
 
 export interface ConfigureOptions extends SignalOption {
   /**
@@ -44,18 +44,19 @@ export class Bucket {
   }
 
   /**
-   * Only the properties that were set for this bucket. It needs just `read` on the bucket or on `prefix`. Undefined if
-   * the node does not send them.
+   * Only the properties that were set for this bucket. It needs just `read` on the bucket or on `prefix`.
    */
   async ownProperties(
     options: SignalOption & { readonly prefix?: string | undefined } = {},
-  ): Promise<BucketProperties | undefined> {
+  ): Promise<BucketProperties> {
     checkOptions(options, 'signal', ['prefix']);
     const { prefix, signal } = options;
     const path = `/v1/kv/${this.name}${queryString({ prefix, limit: 1 })}`;
     const response = await this.calls.send({ method: 'GET', path, use: { bucket: this.name }, signal });
     if (response.status !== 200) throw problemOf(response);
-    return ownPropertiesOf(response);
+    const properties = jsonOf({ body: Buffer.from(response.headers.get('quorate-properties') ?? '') });
+    if (properties === undefined) throw badResponse(response, 'a listing without the header Quorate-Properties');
+    return properties as BucketProperties;
   }
 
   /** The numbers of keys and bytes, and how exact they are. No key is read for them. */
@@ -64,8 +65,8 @@ export class Bucket {
   }
 
   /**
-   * Changes the named properties: `{ ttl: '12h', r: null }`. To make a bucket linearizable, it waits for all members,
-   * up to the client's `deadlineMs`. Errors: `no-leader`, unless the bucket already has these properties.
+   * Changes the named properties: `{ ttl: '12h', r: null }`. To make a bucket linearizable, it waits for all members.
+   * It repeats a change that is not confirmed in time, up to the client's `deadlineMs`. Errors: `no-leader`, unless the bucket already has these properties.
    */
   async configure(changes: BucketChanges, options: ConfigureOptions = {}): Promise<void> {
     rejectUnknown(changes, PROPERTIES, []);

@@ -28,28 +28,38 @@ it.each(['converting', 'deleting'])('the properties of a bucket that is %s do no
   await expect(client.bucket('b').configure({ conflict: 'linearizable' })).rejects.toMatchObject({ code: 'no-leader' });
 });
 
-it('replaces all properties at a node that cannot merge them, and keeps those that are not named', async () => {
-  let sent: unknown;
-  const server = await CannedServer.start(({ method, body }): CannedAnswer => {
-    if (method === 'PATCH') return problem(405, 'method-not-allowed', 'Method not allowed', 'expected GET, PUT');
-    if (method === 'GET') return { status: 200, headers: { 'quorate-properties': '{"r":1,"w":1}' }, body: '{}' };
-    sent = JSON.parse(`${body}`);
-    return { status: 204 };
-  });
+/** A node that does not confirm the first change in time, and then answers as told. */
+async function lateNode(then: CannedAnswer): Promise<CannedServer> {
+  let changes = 0;
+  const server = await CannedServer.start(({ method }) => (method === 'PATCH' && changes++ > 0 ? then : LATE));
   onTestFinished(() => server.stop());
-  await new QuorateClient([server.address]).bucket('b').configure({ ttl: '1h', w: null, r: undefined });
-  expect(sent).toEqual({ r: 1, ttl: '1h' });
+  return server;
+}
+
+const LATE = problem(504, 'deadline-exceeded', 'Deadline exceeded', 'not confirmed', { retryable: true });
+
+it('repeats a change that was not confirmed in time, with a longer timeout', async () => {
+  const server = await lateNode({ status: 204 });
+  await new QuorateClient([server.address]).bucket('b').configure({ ttl: '1h' });
+  const targets = server.requests.filter(({ method }) => method === 'PATCH').map(({ target }) => target);
+  expect(targets).toEqual(['/v1/buckets/b', expect.stringMatching(/timeout=\d{5}/)]);
 });
 
-it('replaces no properties that it cannot read, at a node that cannot merge them', async () => {
-  const server = await CannedServer.start(({ method }): CannedAnswer => {
-    if (method === 'PATCH') return problem(405, 'method-not-allowed', 'Method not allowed', 'expected GET, PUT');
-    return method === 'GET' ? { status: 200, body: '{}' } : { status: 204 };
-  });
-  onTestFinished(() => server.stop());
+it('gives up at its deadline', async () => {
+  const client = new QuorateClient([(await lateNode(LATE)).address], { deadlineMs: 1000 });
+  await expect(client.bucket('b').configure({ ttl: '1h' })).rejects.toMatchObject({ outcome: 'unknown' });
+});
+
+it('the outcome stays unknown if the repeated change is refused', async () => {
+  const server = await lateNode(problem(409, 'conflict', 'Conflict', 'it is being deleted'));
   const change = new QuorateClient([server.address]).bucket('b').configure({ ttl: '1h' });
-  await expect(change).rejects.toThrow('no Quorate-Properties');
-  expect(server.requests.map(({ method }) => method)).not.toContain('PUT');
+  await expect(change).rejects.toMatchObject({ code: 'conflict', outcome: 'unknown' });
+});
+
+it('does not take a bucket for one without properties if a proxy has dropped their header', async () => {
+  const server = await CannedServer.start(() => ({ status: 200, body: '{}' }));
+  onTestFinished(() => server.stop());
+  await expect(new QuorateClient([server.address]).bucket('b').ownProperties()).rejects.toThrow('Quorate-Properties');
 });
 
 it.each([Number.NaN, Number.POSITIVE_INFINITY])('does not reset a property that is given as %d', async (quotaBytes) => {

@@ -3,16 +3,8 @@ import type { BucketsView, ClusterView } from '../../admin/api.ts';
 import { type BucketProperties, canonicalConflict } from '../../core/cluster/bucket-properties.ts';
 import { levelWord } from '../../core/quorum/quorum-spec.ts';
 import { type ClientCalls, ignoreFailure } from '../calls/client-calls.ts';
-import { definedFields } from '../calls/defined-fields.ts';
-import { ClientError, hasCode } from '../client-error.ts';
-import {
-  badResponse,
-  changeProblemOf,
-  documentOf,
-  jsonOf,
-  type NodeResponse,
-  problemOf,
-} from '../requests/response.ts';
+import { ClientError, withOutcome } from '../client-error.ts';
+import { badResponse, changeProblemOf, documentOf, type NodeResponse, problemOf } from '../requests/response.ts';
 
 /** Null resets a property to the cluster's. Missing properties stay as they are. */
 export type BucketChanges = {
@@ -35,16 +27,12 @@ interface NodeView extends ClusterView {
   readonly node: string | undefined;
 }
 
-/** The properties that were set for the bucket. Undefined if the node does not send them. */
-export function ownPropertiesOf({ headers }: NodeResponse): BucketProperties | undefined {
-  const header = headers.get('quorate-properties');
-  return header === undefined ? undefined : (jsonOf({ body: Buffer.from(header) }) as BucketProperties);
-}
-
 /** How long a node has for a request that needs no other node. */
 const LOCAL_MS = 2000;
 /** A little more than the interval of heartbeats, by which nodes learn that a member has started. */
 const PAUSE_MS = 400;
+/** The longest timeout that a node accepts. */
+const TIMEOUT_MS_MAX = 60_000;
 
 /**
  * One call of `configure`. A node without a metadata leader rejects even a change that changes nothing: it may be cut
@@ -54,6 +42,9 @@ const PAUSE_MS = 400;
  * 2. Otherwise the node with the latest cluster state decides whether the named properties hold already.
  */
 export class PropertyChange {
+  /** That a later attempt has failed says nothing about the earlier ones. */
+  private mayBeCommitted = false;
+
   constructor(
     private readonly calls: ClientCalls,
     private readonly bucket: string,
@@ -78,45 +69,36 @@ export class PropertyChange {
     }
   }
 
-  /** A bucket becomes linearizable only once every member can be asked. While a cluster starts, some cannot. */
+  /**
+   * Repeats the change until the deadline. A bucket becomes linearizable only once every member can be asked, and while a
+   * cluster starts, some cannot. A busy member may also need longer to confirm a change than the node's own timeout.
+   */
   private async commit(urls: readonly string[] | undefined): Promise<readonly string[]> {
     const endMs = performance.now() + this.calls.deadlineMs;
+    let timeoutMs: number | undefined;
     for (;;) {
       try {
-        return await this.merge(urls);
+        return await this.send(urls, timeoutMs);
       } catch (error) {
-        const isTemporary = error instanceof ClientError && error.code === 'conflict' && error.problem.retryable;
-        if (!isTemporary || performance.now() + PAUSE_MS >= endMs) throw error;
+        if (!(error instanceof ClientError)) throw error;
+        this.mayBeCommitted ||= error.outcome === 'unknown';
+        const isLate = error.code === 'deadline-exceeded';
+        const isTemporary = isLate || (error.code === 'conflict' && error.problem.retryable);
+        const leftMs = Math.floor(endMs - performance.now() - PAUSE_MS);
+        if (!isTemporary || leftMs <= 0) throw this.mayBeCommitted ? withOutcome(error, 'unknown') : error;
+        if (isLate || timeoutMs !== undefined) timeoutMs = Math.min(leftMs, TIMEOUT_MS_MAX);
         await setTimeout(PAUSE_MS);
       }
     }
   }
 
-  private async merge(urls: readonly string[] | undefined): Promise<readonly string[]> {
-    try {
-      return await this.send('PATCH', this.changes, urls);
-    } catch (error) {
-      if (!hasCode(error, 'method-not-allowed')) throw error;
-    }
-    // Legacy: a node with release 0.14.0 can only replace all properties.
-    const response = await this.get(`/v1/buckets/${this.bucket}`, urls);
-    const own = ownPropertiesOf(response);
-    if (own === undefined) throw badResponse(response, 'no Quorate-Properties: expected release 0.14.0 or later');
-    const named = Object.entries(this.changes).filter(([, value]) => value !== undefined);
-    const properties = definedFields({ ...own, ...Object.fromEntries(named) });
-    // Without `conflict`, a linearizable bucket would stay so, and the node would report success.
-    if (this.changes.conflict === null && own.conflict === 'refuse') properties.conflict = 'siblings';
-    return this.send('PUT', properties, urls);
-  }
-
-  private async send(
-    method: 'PATCH' | 'PUT',
-    document: object,
-    urls: readonly string[] | undefined,
-  ): Promise<readonly string[]> {
-    const content = { headers: { 'content-type': 'application/json' }, body: Buffer.from(JSON.stringify(document)) };
+  private async send(urls: readonly string[] | undefined, timeoutMs: number | undefined): Promise<readonly string[]> {
+    const content = {
+      headers: { 'content-type': 'application/json' },
+      body: Buffer.from(JSON.stringify(this.changes)),
+    };
     const path = `/v1/buckets/${this.bucket}`;
-    const response = await this.calls.send({ method, path, signal: this.signal, urls, ...content });
+    const response = await this.calls.send({ method: 'PATCH', path, signal: this.signal, urls, timeoutMs, ...content });
     if (response.status >= 300) throw changeProblemOf(response);
     if (response.status !== 204) throw badResponse(response, `status ${response.status} instead of 204`);
     return response.headers.get('quorate-unconfirmed')?.split(/, */) ?? [];
@@ -125,7 +107,7 @@ export class PropertyChange {
   /** The views of all known nodes that respond. */
   private async views(): Promise<readonly NodeView[]> {
     const viewAt = async (url: string): Promise<NodeView> => {
-      const response = await this.get('/v1/cluster', [url], LOCAL_MS);
+      const response = await this.get('/v1/cluster', url, LOCAL_MS);
       const view = documentOf<ClusterView>(response, 'epoch', 'leader', 'members');
       return { ...view, url, node: response.headers.get('quorate-node') };
     };
@@ -135,7 +117,7 @@ export class PropertyChange {
   }
 
   private async holdsAt(url: string): Promise<boolean> {
-    const view = documentOf<BucketsView>(await this.get('/v1/buckets', [url]), 'buckets');
+    const view = documentOf<BucketsView>(await this.get('/v1/buckets', url), 'buckets');
     const own = view.buckets.find(({ bucket }) => bucket === this.bucket)?.properties ?? {};
     const { conflict } = this.changes;
     const wanted = { ...this.changes, conflict: conflict && canonicalConflict(conflict) };
@@ -146,8 +128,8 @@ export class PropertyChange {
     return !isChanging && Object.entries(wanted).every(holds);
   }
 
-  private async get(path: string, urls: readonly string[] | undefined, deadlineMs?: number): Promise<NodeResponse> {
-    const response = await this.calls.send({ method: 'GET', path, signal: this.signal, urls }, deadlineMs);
+  private async get(path: string, url: string, deadlineMs?: number): Promise<NodeResponse> {
+    const response = await this.calls.send({ method: 'GET', path, signal: this.signal, urls: [url] }, deadlineMs);
     if (response.status !== 200) throw problemOf(response);
     return response;
   }
