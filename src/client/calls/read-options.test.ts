@@ -124,7 +124,9 @@ it('an update reads the result of its function before anything else runs', async
     queueMicrotask(() => bytes.fill('x'));
     return bytes;
   };
-  expect(await requestsOf({}, (client) => client.update('b', 'k', next))).toContainEqual(expect.stringMatching(/first$/));
+  expect(await requestsOf({}, (client) => client.update('b', 'k', next))).toContainEqual(
+    expect.stringMatching(/first$/),
+  );
 });
 
 it('inherited options count', async () => {

@@ -30,7 +30,14 @@ import {
   withContent,
   withoutContent,
 } from '../values/results.ts';
-import { bytesOf, copyOfJson, type EncodedBytes, encodeValue, hasBytes, type StoredValue } from '../values/stored-value.ts';
+import {
+  bytesOf,
+  copyOfJson,
+  type EncodedBytes,
+  encodeValue,
+  hasBytes,
+  type StoredValue,
+} from '../values/stored-value.ts';
 import { decodedBody, PACKED_OR_JSON } from './decoded-body.ts';
 
 export type BatchItem =

@@ -1,7 +1,7 @@
 import { bufferOf } from '../../core/bytes.ts';
 import { Semaphore } from '../../core/semaphore.ts';
 import { type ListedLines, NEWLINE } from './listing.ts';
-import { PAGES_MAX, positionsAfter, type ScanPosition } from './scan.ts';
+import { PAGES_MAX, type ScanPosition } from './scan.ts';
 
 const LINES_MAX = 1000;
 /** The memory limit for the lines of all partitions. Beyond that there are a few pages, and the next line. */
@@ -56,6 +56,12 @@ export async function* linesInOrder(
   } finally {
     controller.abort();
   }
+}
+
+/** Where the rest of each partition begins. If the keys lie in only one, the node knows which. */
+function positionsAfter(cursor: string, partitions: number): ScanPosition[] {
+  if (partitions === 1) return [{ cursor }];
+  return Array.from({ length: partitions }, (_, i) => ({ partition: i, cursor }));
 }
 
 /** Fetches a limited number of pages concurrently, in FIFO order. */

@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-import { ClientError } from '../client-error.ts';
 import { type ScannedPage, type ScanPosition, scan } from './scan.ts';
 
 interface Page extends ScannedPage {
@@ -10,7 +9,7 @@ interface Page extends ScannedPage {
  * A bucket whose partitions have this many pages each. `asked`: the present and the maximum number of concurrent
  * requests.
  */
-function aBucket(count: number, pages: number, { fails = '', isInUpgrade = false } = {}) {
+function aBucket(count: number, pages: number, { fails = '' } = {}) {
   const positions: ScanPosition[] = [];
   const asked = { now: 0, most: 0 };
   const inPartitionOrder = ({ partition, partitions = partition === undefined ? count : 1, cursor }: ScanPosition) => {
@@ -19,18 +18,12 @@ function aBucket(count: number, pages: number, { fails = '', isInUpgrade = false
     const next = { cursor: String(at + 1), nextPartition: Math.floor((at + 1) / pages) };
     return { name: `${Math.floor(at / pages)}/${at % pages}`, ...(next.nextPartition < first + partitions && next) };
   };
-  const inKeyOrder = ({ partition, cursor = '0' }: ScanPosition) => ({
-    name: `${partition ?? 'all'}/${cursor}`,
-    ...(Number(cursor) + 1 < pages && { cursor: String(Number(cursor) + 1) }),
-  });
   const list = async (position: ScanPosition): Promise<Page> => {
     positions.push(position);
     asked.most = Math.max(asked.most, ++asked.now);
     await new Promise((resolve) => setImmediate(resolve));
     asked.now--;
-    if (isInUpgrade && position.order)
-      throw new ClientError({ code: 'bad-parameter', title: '', detail: '', field: 'order' });
-    const page = position.order ? inPartitionOrder(position) : inKeyOrder(position);
+    const page = inPartitionOrder(position);
     if (page.name === fails) throw new Error(page.name);
     return { ...page, complete: true };
   };
@@ -65,12 +58,6 @@ it('a request names the partition of its cursor, so that it can go to an owner',
   await namesOf(pages());
   const named = positions.slice(1).map(({ partition, nextPartition }) => nextPartition ?? partition);
   expect(new Set(named).size).toBe(20);
-});
-
-it('a cluster in an upgrade is listed in the order of keys, and each partition by itself after the first page', async () => {
-  const { asked, pages } = aBucket(20, 3, { isInUpgrade: true });
-  const names = await namesOf(pages());
-  expect([names.toSorted(), asked.most]).toEqual([['all/0', ...pagesOf(20, [1, 2]).flat()].toSorted(), 8]);
 });
 
 it('an error ends it, and the other requests', async () => {

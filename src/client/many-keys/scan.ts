@@ -1,5 +1,4 @@
 import type { ListOptions } from '../calls/call-options.ts';
-import { ClientError } from '../client-error.ts';
 
 export interface ScannedPage {
   readonly cursor?: string;
@@ -29,17 +28,11 @@ export async function* scan<Page extends ScannedPage>(
   list: (position: ScanPosition) => Promise<Page>,
   partitions: () => Promise<number>,
 ): AsyncGenerator<Page, void> {
-  const first = await list({ order: 'partition' }).catch((error: unknown) => {
-    // A cluster rejects this order until all its nodes have been upgraded.
-    if (error instanceof ClientError && error.problem.field === 'order') return list({});
-    throw error;
-  });
+  const first = await list({ order: 'partition' });
   yield first;
-  const { cursor, nextPartition } = first;
+  const { cursor, nextPartition = 0 } = first;
   if (cursor === undefined) return;
-  const count = await partitions();
-  const positions =
-    nextPartition === undefined ? positionsAfter(cursor, count) : spansAfter(cursor, nextPartition, count);
+  const positions = spansAfter(cursor, nextPartition, await partitions());
   const controller = new AbortController();
   const running = new Set<Promise<() => Page>>();
   const begin = (position: ScanPosition): void => {
@@ -72,10 +65,4 @@ function spansAfter(cursor: string, first: number, partitions: number): ScanPosi
     const partition = startOf(span);
     return { order: 'partition', partition, partitions: startOf(span + 1) - partition, cursor };
   });
-}
-
-/** Where the rest of each partition begins, in the order of keys. If the keys lie in only one, the node knows which. */
-export function positionsAfter(cursor: string, partitions: number): ScanPosition[] {
-  if (partitions === 1) return [{ cursor }];
-  return Array.from({ length: partitions }, (_, i) => ({ partition: i, cursor }));
 }

@@ -341,12 +341,9 @@ describe('among several nodes', () => {
     expect(sent()).toEqual(['GET', 'GET', 'PUT', 'PUT']);
   });
 
-  it('calls go alone if a load balancer has passed them to an earlier release', async () => {
-    const unknown = problem(400, 'bad-parameter', 'Bad parameter', 'unknown', {
-      field: 'shared',
-      outcome: 'not_applied',
-    });
-    const { client, sent } = await connect([await cannedNode(unknown)]);
+  it('calls go alone if their shared request is refused as a whole', async () => {
+    const refusal = problem(400, 'bad-body', 'Bad body', 'an invalid item', { outcome: 'not_applied' });
+    const { client, sent } = await connect([await cannedNode(refusal)]);
     expect(await putBoth(client)).toMatchObject([{ status: 'fulfilled' }, { status: 'fulfilled' }]);
     expect(sent()).toEqual(['PUT', 'PUT', 'shared']);
   });

@@ -118,8 +118,8 @@ export class SharedRequest {
   }
 
   /**
-   * The calls go alone if the request was refused for what it is: it has an invalid item, or has reached an earlier
-   * release, or a proxy that does not take it. Throws any other error, and that of writes which may have been applied.
+   * The calls go alone if the request was refused for what it is: it has an invalid item, or has reached a proxy
+   * that does not take it. Throws any other error, and that of writes which may have been applied.
    */
   private refused(response: NodeResponse, isRead: boolean): void {
     const error = isRead ? problemOf(response) : writeProblemOf(response);
