@@ -33,7 +33,7 @@ type Call = (client: QuorateClient, given: ReturnType<typeof reusable>) => Promi
 const CALLS: Readonly<Record<string, Call>> = {
   get: (client, { read }) => client.get('b', 'k', read),
   put: (client, { bytes, write }) => client.put('b', 'k', bytes, write),
-  'put of a query': (client, { query }) => client.put('b', 'k', query),
+  'put of a query': (client, { query }) => client.put('b', 'k', query as never),
   create: (client, { write }) => client.create('b', 'k', 'v', write),
   post: (client, { write }) => client.post('b', 'v', write),
   delete: (client, { write }) => client.delete('b', 'k', write),
@@ -111,7 +111,7 @@ it('a form is sent as it was at the call', async () => {
   const form = new FormData();
   form.set('name', 'first');
   const requests = await requestsOf({}, (client) => {
-    const result = client.put('b', 'k', form);
+    const result = client.put('b', 'k', form as never);
     form.set('name', 'second');
     return result;
   });

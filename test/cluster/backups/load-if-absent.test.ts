@@ -122,7 +122,7 @@ describe('a collection in pieces', () => {
     for (const id of cluster.ids) {
       const collection = new QuorateClient([cluster.url(id)], { ringAware: false }).collection(LINEARIZABLE, 'chained');
       const one = { contentType: CONTENT_TYPES.list, members: [id] };
-      const { etag = '' } = await collection.replace(one, { ifAbsent: true, clock: { nowMs: Date.now } });
+      const { etag = '' } = await collection.replace(one, { ifAbsent: true });
       const added = await collection.add(one, { ifMatch: etag });
       expect(added.etag).toBe((await client.get(LINEARIZABLE, 'chained')).etag);
       await client.delete(LINEARIZABLE, 'chained');
