@@ -102,7 +102,12 @@ describe('a value of a simulated browser', () => {
   });
 
   it.each(['Blob', 'FormData'])('is refused if it is a %s that cannot', async (name) => {
-    const value = installed(name, class {});
+    const value = installed(
+      name,
+      class {
+        *[Symbol.iterator]() {}
+      },
+    );
     const error = { code: 'bad-body', message: expect.stringContaining('test environment') };
     await expect(bytesOf(encodeValue(value))).rejects.toMatchObject(error);
   });
