@@ -21,9 +21,6 @@ import { isLinearizable } from '../versions/encoded-version.ts';
 import type { IsStable } from '../versions/kind.ts';
 import { ALL_ZONES, headOf, timestampOf, type VersionHead, type Winner } from '../versions/version.ts';
 
-/** The first folder format in which deletes are ranked, and versions have a `replacedWinner`. */
-export const FIRST_WITH_RANKED_DELETES = 10;
-
 /** The version itself if it is checked, or else the winner that it has replaced. */
 export function winnerOf(
   { dot }: Pick<Sibling, 'dot'>,

@@ -25,7 +25,7 @@ import type { PauseDetector } from './failure-detection/heartbeats.ts';
 
 /**
  * `[epoch][u8 ofAll]`. The reply comes once the receiver, or with `ofAll` each member, has the epoch or was awaited long
- * enough. It is MessagePack: {@link confirmedReply}. Until all members are upgraded it is empty, and so names nobody.
+ * enough. It is MessagePack: {@link confirmedReply}.
  */
 const CONFIRM_EPOCH = defineMethod('confirmEpoch', 52);
 /** `[epoch]`. The reply is MessagePack: {@link propertiesReply}. */

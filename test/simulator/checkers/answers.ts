@@ -289,8 +289,8 @@ export function checkDeadlines(simulation: Simulation): void {
 }
 
 /**
- * A write without a value, a delete or, beside the previous release, the second one of a blind put, does not name its request, and a repeated request
- * has several times: one that fits is enough.
+ * A write without a value, such as a delete, does not name its request, and a repeated request has several times: one
+ * that fits is enough.
  */
 function judge(simulation: Simulation, event: WriteEvent, asked: readonly Asked[]): void {
   simulation.tally.judged('deadlines');

@@ -23,8 +23,6 @@ export interface RacingWrite {
   /** Undefined for a blind write. */
   readonly token: Token | undefined;
   readonly beganMs: number;
-  /** It began before all nodes had the latest folder format. */
-  readonly isBeforeUpgrade: boolean;
   readonly attempts: Attempt[];
   /** While it was in flight, an owner had just started or was catching up, and could give only a partial summary. */
   metPartialOwner: boolean;

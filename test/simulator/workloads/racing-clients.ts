@@ -11,7 +11,6 @@ import { type Simulation, textOf } from '../simulation.ts';
 import { roll } from '../world/chance.ts';
 import type { Machine } from '../world/machine.ts';
 import { type Minted, putIn } from '../world/observed-store.ts';
-import { isUpgraded } from '../world/upgrade.ts';
 import { LABEL } from '../world/world.ts';
 import { type Attempt, NEVER, type Race, type RacingWrite, type Token } from './race.ts';
 import { sendAlone } from './sending.ts';
@@ -169,7 +168,6 @@ export class RacingClients implements Workload {
       operation,
       token,
       beganMs: world.nowMs,
-      isBeforeUpgrade: !isUpgraded(this.simulation),
       attempts: [],
       metPartialOwner: false,
       copies: [],
