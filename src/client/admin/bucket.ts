@@ -66,7 +66,8 @@ export class Bucket {
 
   /**
    * Changes the named properties: `{ ttl: '12h', r: null }`. To make a bucket linearizable, it waits for all members.
-   * It repeats a change that is not confirmed in time, up to the client's `deadlineMs`. Errors: `no-leader`, unless the bucket already has these properties.
+   * It repeats a change that is not confirmed in time, up to the client's `deadlineMs`. Errors: `no-leader`,
+   * unless the bucket already has these properties.
    */
   async configure(changes: BucketChanges, options: ConfigureOptions = {}): Promise<void> {
     rejectUnknown(changes, PROPERTIES, []);
