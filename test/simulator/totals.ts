@@ -300,7 +300,7 @@ const REQUIRED_RACE_STATES: readonly string[] = [
 ];
 
 const REQUIRED_RETRY_STATES: readonly string[] = [
-  ...['lost update', 'exact value', 'early expiry', 'removed update'].map(judgedBy),
+  ...['lost update', 'exact value', 'early expiry', 'removed update', 'quiet delete'].map(judgedBy),
   'a call of a retrying client was acknowledged',
   'an operation was stored twice',
 ];

@@ -1,12 +1,13 @@
 import { type Container, mergeRemote, replaceCovered, strip } from '../../src/core/causality/container.ts';
 import { type Actor, type Dot, sameDot } from '../../src/core/causality/dot.ts';
-import { addDots, type DotSet, dotSetOf, EMPTY_DOTS, hasDot, union } from '../../src/core/causality/dot-set.ts';
+import { addDots, type DotSet, dotSetOf, EMPTY_DOTS, union } from '../../src/core/causality/dot-set.ts';
 import { checkReplaced, MissingVersions } from '../../src/core/causality/partial-container.ts';
-import { dotsOfSiblings, type Sibling } from '../../src/core/causality/sibling-list.ts';
+import type { Sibling } from '../../src/core/causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAfter } from '../../src/core/causality/timestamp.ts';
 import { applyOperation, type OperationContext } from '../../src/core/crdt/apply-operation.ts';
 import { deletionOfExpiry } from '../../src/core/crdt/deleted-expiry.ts';
 import {
+  contextWithout,
   decodeEntries,
   encodeEntry,
   isExpiryEntry,
@@ -19,6 +20,7 @@ import { mergedValues } from '../../src/core/crdt/merged-value.ts';
 import { type Operation, onlyRemoves, type Step } from '../../src/core/crdt/operation.ts';
 import { attemptRecordIn, ReceiptList } from '../../src/core/crdt/receipt-list.ts';
 import { mayContinue, removedSums, statesRemoved } from '../../src/core/crdt/sums.ts';
+import { type CoveringWrite, withSurvivingExpiry } from '../../src/core/crdt/surviving-expiry.ts';
 import { winnerEndMs } from '../../src/core/races/winners.ts';
 import { lastTimestamp, reduce, visible, withoutExpired } from '../../src/core/reduction/reduction.ts';
 import { isReceiptPage } from '../../src/core/versions/encoded-version.ts';
@@ -131,8 +133,10 @@ export class TypedCopy {
     const removal = { causalClock: copy.causalClock, context, sums, continues: () => false };
     const states = statesRemoved(entries, removal, () => true);
     const ofSums = states.length === 0 ? [] : [encodeEntry('counter', removedSums([], states).entry, { timestamp })];
-    const covered = siblings.filter((one) => hasDot(context, one.dot) && !outlivesValue(one));
-    this.writeAsOwner(dotsOfSiblings(covered), [encodeVersion({ ...NO_CONTENT, ...head }), ...ofSums]);
+    const covered = contextWithout(context, siblings, siblings.filter(outlivesValue));
+    const written = this.written(covered, [encodeVersion({ ...NO_CONTENT, ...head }), ...ofSums]);
+    const { stored, dots } = withSurvivingExpiry(written, copy.stored(), copy.causalClock);
+    this.keep(stored, dots);
   }
 
   private nextTimestamp(): Timestamp {
@@ -183,10 +187,15 @@ export class TypedCopy {
   }
 
   private writeAsOwner(covered: readonly Dot[], versions: readonly Uint8Array[]): void {
+    const { stored, dots } = this.written(dotSetOf(covered), versions);
+    this.keep(stored, dots);
+  }
+
+  private written(covered: DotSet, versions: readonly Uint8Array[]): CoveringWrite {
     const dot = this.nextDot();
     const added = versions.map((version, i) => ({ dot: { ...dot, counter: dot.counter + i }, version }));
     const dots = added.length === 0 ? [dot] : added.map((one) => one.dot);
-    this.keep(replaceCovered(this.copy.stored(), this.copy.causalClock, dotSetOf(covered), added), dots);
+    return { stored: replaceCovered(this.copy.stored(), this.copy.causalClock, covered, added), covered, dots };
   }
 
   /** A full comparison. */

@@ -1,7 +1,7 @@
 import { dotsOf } from '../causality/container.ts';
 import type { Dot } from '../causality/dot.ts';
 import { type DotSet, dotSetOf, EMPTY_DOTS, hasDot, subtract } from '../causality/dot-set.ts';
-import type { Sibling } from '../causality/sibling-list.ts';
+import { type Sibling, siblingsIn } from '../causality/sibling-list.ts';
 import { type Timestamp, timestampMs } from '../causality/timestamp.ts';
 import { groupedBy } from '../lists.ts';
 import { valuesIn } from '../versions/sibling-stats.ts';
@@ -74,16 +74,19 @@ export function applyOperation(
   ctx: OperationContext,
 ): OperationDelta {
   const { type, steps } = operation;
-  const { entries, receipts } = decodeEntries(effectiveEntries(siblings));
+  const effective = effectiveEntries(siblings);
+  const plainDots = dotsOf({ siblings: valuesIn(siblings) });
+  const { entries, receipts } = decodeEntries(effective);
   const ofValue = entries.filter((one) => one.type === type && isValueEntry(one));
   const change = new DeltaBuilder(type, { entries: ofValue, receipts }, ctx, expiryOfOperation(ctx));
   for (const step of steps) change.applyStep(step);
   change.noteExpiry(onlyRemoves(operation));
+  if (plainDots.length > 0) change.storeNevers(siblingsIn(effective, plainDots));
   change.noteReceipts(steps);
   change.noteRemovedSums(entries);
   const sums = new LatestStates([...ctx.sums, ...change.counted]).all;
   // A tombstone may count as an entry, but it has to stay for attempts that have yet to arrive.
-  const covered = subtract(dotSetOf(change.covered), dotsOf({ siblings: valuesIn(siblings) }));
+  const covered = subtract(dotSetOf(change.covered), plainDots);
   return { covered, added: change.added, sums, unseen: dotSetOf(change.unseen) };
 }
 
@@ -176,6 +179,11 @@ class DeltaBuilder {
     if (copy !== undefined) this.addExpiryEntry(copy);
     // This entry only records the beginning, as the sums of a counter do.
     if (!isRemoval && this.type !== 'counter') this.addExpiryEntry(this.expiry);
+  }
+
+  /** The "never" that a tombstone counts as depends on entries that the operation may replace (rule deletes-end-expiry). */
+  storeNevers(nevers: readonly Sibling[]): void {
+    if (!setsExpiry(this.expiry)) for (const { version } of nevers) this.addVersion(version);
   }
 
   /** A setter's entry replaces all earlier ones. One that keeps the expiry replaces only its like. */

@@ -94,7 +94,7 @@ describe.each<CrdtType>(['counter', 'set', 'map'])('the delete of a %s (deletes-
   );
   const later = fc.array(
     fc.record({
-      kind: fc.constantFrom('update', 'update', 'sync', 'clean up', 'late attempt', 'old delete'),
+      kind: fc.constantFrom('update', 'update', 'sync', 'clean up', 'late attempt', 'old delete', 'older delete'),
       at: owner,
       from: owner,
       pauseMs: fc.constantFrom(0, 0, 15, SOON, TOMBSTONE_END_MS),
@@ -104,10 +104,12 @@ describe.each<CrdtType>(['counter', 'set', 'map'])('the delete of a %s (deletes-
 
   it('lets no earlier ttl expire a later update, whenever that ttl arrives', () => {
     fc.assert(
-      fc.property(earlier, owner, later, (before, deleter, after) => {
+      fc.property(earlier, owner, fc.nat(16), later, (before, deleter, readAt, after) => {
         const owners = new Owners(type);
         const { copies } = owners;
+        const reads = [copies[deleter].read()];
         for (const [number, { at, from, pauseMs, ttlMs, fingerprint }] of before.entries()) {
+          reads.push(copies[at].read());
           owners.pass(pauseMs);
           if (from !== null) copies[at].takeAllFrom(copies[from]);
           const receipt = { fingerprint: fingerprint ?? 0, digest: 0, expiresMs: SOON, standing: 'checked' } as const;
@@ -116,7 +118,7 @@ describe.each<CrdtType>(['counter', 'set', 'map'])('the delete of a %s (deletes-
         }
         owners.pass(1);
         const timestamp = timestampAt(owners.nowMs);
-        owners.delete(deleter);
+        owners.delete(deleter, reads[readAt]);
         const seen = copies[deleter].read();
         const updates: number[] = [];
         for (const [index, { kind, at, from, pauseMs }] of after.entries()) {
@@ -127,6 +129,7 @@ describe.each<CrdtType>(['counter', 'set', 'map'])('the delete of a %s (deletes-
           else if (kind === 'sync') copies[at].takeAllFrom(copies[from]);
           else if (kind === 'clean up') owners.cleanUp(at);
           else if (kind === 'old delete') owners.delete(at, seen);
+          else if (kind === 'older delete') owners.delete(at, reads[index % reads.length]);
           else if (isInTime) owners.update(at, 12 + index, 20, { timestamp });
         }
         for (const pauseMs of [0, TOMBSTONE_END_MS, 2 * LATER, 0]) {
@@ -187,3 +190,57 @@ describe.each<CrdtType>(['counter', 'set', 'map'])('the delete of a %s (deletes-
     expect(owners.shownAt(1)).toEqual([1]);
   });
 });
+
+describe.each<CrdtType>(['counter', 'set', 'map'])(
+  'a delete with an old context of a %s (deletes-leave-expiry)',
+  (type) => {
+    const call = fc.record({
+      kind: fc.constantFrom('update', 'update', 'update', 'read', 'delete', 'delete', 'clean up'),
+      at: owner,
+      pauseMs: fc.constantFrom(0, 0, 0, 15, SOON, TOMBSTONE_END_MS),
+      ttlMs: fc.constantFrom(20, SOON, LATER, NEVER, undefined, undefined, undefined),
+      readAt: fc.nat(),
+    });
+
+    it('removes what it has seen, and leaves the rest its expiry until an update without a ttl follows', () => {
+      fc.assert(
+        fc.property(fc.array(call, { maxLength: 30, size: 'max' }), (calls) => {
+          const owners = new Owners(type);
+          const reads = [{ seen: owners.copies[0].read(), count: 0 }];
+          let [updates, expiresMs, isDeleted] = [[] as number[], NEVER, false];
+          for (const [number, { kind, at, pauseMs, ttlMs, readAt }] of calls.entries()) {
+            owners.pass(pauseMs);
+            if (kind === 'read') reads.push({ seen: owners.copies[at].read(), count: number });
+            else if (kind === 'clean up') owners.cleanUp(at);
+            else if (kind === 'update') owners.update(at, number, ttlMs);
+            const { seen, count = 0 } = reads[readAt % reads.length] ?? {};
+            if (kind === 'delete') owners.delete(at, seen);
+            owners.merge();
+            if (expiresMs <= owners.nowMs) [updates, expiresMs] = [[], NEVER];
+            if (kind === 'delete') [updates, isDeleted] = [updates.filter((one) => one >= count), true];
+            if (kind === 'update') {
+              if (ttlMs !== undefined || isDeleted) expiresMs = owners.nowMs + (ttlMs ?? NEVER);
+              [updates, isDeleted] = [[...updates, number], false];
+            }
+            const expiry = updates.length === 0 ? undefined : expiresMs;
+            expect([owners.shownAt(at), owners.expiryAt(at)]).toEqual([updates, expiry]);
+          }
+        }),
+        { numRuns: runs(90) },
+      );
+    });
+
+    it('does not take back the end of a ttl at an owner that lacks the first delete', () => {
+      for (const coversFirst of [false, true]) {
+        const owners = new Owners(type);
+        const old = owners.copies[0].read();
+        owners.update(0, 0, SOON);
+        owners.delete(1);
+        owners.update(0, 1);
+        owners.delete(0, coversFirst ? owners.copies[1].read() : old);
+        owners.merge();
+        expect([owners.shownAt(2), owners.expiryAt(2)]).toEqual([[0, 1], NEVER]);
+      }
+    });
+  },
+);

@@ -4,8 +4,9 @@
  * An abandoned attempt may arrive after the delete, and its `ttl` would decide when the next value expires. So the
  * delete leaves a tombstone. An expiry is *deleted* if its setter is earlier than that.
  *
- * Law: if a value has a deleted expiry, and an entry that keeps the expiry, the tombstone counts as a setter of "never".
- * An owner stores that very entry before the tombstone goes.
+ * Law: if a value has a deleted expiry, and an entry that keeps the expiry and that the tombstone does not spare
+ * ({@link ./surviving-expiry.ts}), the value is *continued*. The latest such tombstone then counts as a setter of "never".
+ * An owner stores that very entry with its next operation, or before the tombstone goes.
  *
  * Why not always count it? What returns to a deleted key would stay for ever, although each operation had a `ttl`.
  *
@@ -19,7 +20,17 @@ import { isCrdtEntry, isReceiptPage, isTombstone, mayExpire } from '../versions/
 import type { IsStable } from '../versions/kind.ts';
 import { crdtEntriesIn, statsOf } from '../versions/sibling-stats.ts';
 import { timestampOf } from '../versions/version.ts';
-import { type DecodedEntry, decodeEntries, encodeEntry, latestSetterOf, setsExpiry, valuesOf } from './entries.ts';
+import {
+  type DecodedEntry,
+  decodeEntries,
+  encodeEntry,
+  expiryOf,
+  isValueExpired,
+  latestSetterOf,
+  setsExpiry,
+  valuesOf,
+} from './entries.ts';
+import { sparedBy } from './spared-updates.ts';
 
 /** A write that replaces the `covered` siblings by the versions. */
 export interface Deletion {
@@ -30,7 +41,9 @@ export interface Deletion {
 interface DeletedExpiry {
   readonly value: readonly DecodedEntry[];
   readonly setter: DecodedEntry;
+  /** The latest by which the value is continued, or else the latest of all. */
   readonly tombstone: Sibling;
+  readonly isContinued: boolean;
 }
 
 const NONE: readonly never[] = [];
@@ -44,6 +57,20 @@ export function effectiveEntries(siblings: Siblings): Siblings {
 
 /** Whether the key's tombstone must stay, because an expiry would apply to the next value without it. */
 export const hasDeletedExpiry = (siblings: Siblings): boolean => deletedExpiries(siblings).length > 0;
+
+/**
+ * The expiry that an update without a `ttl` would get in a key that shows no value: that of an emptied set or map.
+ * Undefined if there is none, or the update would end it.
+ */
+export function keptExpiryOf(siblings: Siblings, nowMs: number): number | undefined {
+  if (!statsOf(siblings).collectable.some(({ version }) => isExpiringEntry(version))) return undefined;
+  const deletedAt = Math.max(...tombstonesIn(siblings).map(({ version }) => timestampOf(version)));
+  const isKept = (value: readonly DecodedEntry[]): boolean =>
+    !isValueExpired(value, nowMs) && (latestSetterOf(value)?.timestamp ?? 0) >= deletedAt;
+  const kept = valuesOf(decodeEntries(effectiveEntries(siblings)).entries).filter(isKept);
+  const expiries = kept.flatMap((value) => expiryOf(value) ?? NONE);
+  return expiries.length === 0 ? undefined : Math.min(...expiries);
+}
 
 /**
  * Stores the "never" of a continued value, and deletes the expiry of an empty one. Undefined if there is neither, or an
@@ -60,30 +87,40 @@ export function deletionOfExpiry(siblings: Siblings, isStable: IsStable): Deleti
 }
 
 function deletedExpiries(siblings: Siblings): readonly DeletedExpiry[] {
-  const { values, collectable } = statsOf(siblings);
-  const tombstone = latestTombstoneIn(values === 0 ? NO_SIBLINGS : collectable);
-  if (tombstone === undefined) return NONE;
-  const deletedAt = timestampOf(tombstone.version);
+  const { collectable } = statsOf(siblings);
+  const tombstones = tombstonesIn(siblings);
+  const [latest] = tombstones;
+  if (latest === undefined) return NONE;
+  const deletedAt = timestampOf(latest.version);
   // Usually the delete has seen all setters, and the next value need not be decoded.
   if (!collectable.some(({ version }) => isExpiringEntry(version) && timestampOf(version) < deletedAt)) return NONE;
   return valuesOf(decodeEntries(siblings).entries).flatMap((value) => {
     const setter = latestSetterOf(value);
-    return setter?.expiresMs !== undefined && setter.timestamp < deletedAt ? { value, setter, tombstone } : NONE;
+    if (setter?.expiresMs === undefined || setter.timestamp >= deletedAt) return NONE;
+    const followed = tombstones.find((one) => setter.timestamp < timestampOf(one.version) && isFollowed(one, value));
+    return { value, setter, tombstone: followed ?? latest, isContinued: followed !== undefined };
   });
 }
 
-/** That of an expired put counts too: the put has replaced the tombstone of the delete before it. */
-function latestTombstoneIn(siblings: Siblings): Sibling | undefined {
-  const tombstones = siblings.filter(({ version }) => isTombstone(version) && !isCrdtEntry(version));
-  return tombstones.sort((a, b) => timestampOf(a.version) - timestampOf(b.version)).at(-1);
+/** The latest first. That of an expired put counts too: the put has replaced the tombstone of the delete before it. */
+function tombstonesIn(siblings: Siblings): Siblings {
+  const { values, collectable } = statsOf(siblings);
+  if (values === 0) return NO_SIBLINGS;
+  const tombstones = collectable.filter(({ version }) => isTombstone(version) && !isCrdtEntry(version));
+  return tombstones.sort((a, b) => timestampOf(a.version) - timestampOf(b.version)).reverse();
 }
 
-const isExpiringEntry = (version: Uint8Array): boolean =>
+function isFollowed(tombstone: Sibling, value: readonly DecodedEntry[]): boolean {
+  const isSpared = sparedBy(tombstone.version);
+  return value.some((one) => !setsExpiry(one) && !isSpared(one.sibling.dot));
+}
+
+export const isExpiringEntry = (version: Uint8Array): boolean =>
   isCrdtEntry(version) && mayExpire(version) && !isReceiptPage(version);
 
 const isForExpiry = ({ entry }: DecodedEntry): boolean => entry.kind === 'expiry';
 
-const isContinued = ({ value }: DeletedExpiry): boolean => !value.every(setsExpiry);
+const isContinued = (one: DeletedExpiry): boolean => one.isContinued;
 
 /** It overrides the expiry in the attempt's sums and members too, and loses to every `ttl` that follows the delete. */
 function neverOf({ setter: { type, sinceMs }, tombstone: { dot, version } }: DeletedExpiry): Sibling {

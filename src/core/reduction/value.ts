@@ -4,6 +4,7 @@ import { NO_SIBLINGS } from '../causality/sibling-list.ts';
 import { NO_TIMESTAMP, type Timestamp, timestampAt, timestampMs } from '../causality/timestamp.ts';
 import type { Touch } from '../causality/touch.ts';
 import { isMarkPage } from '../causality/version-flags.ts';
+import { sparesUpdates } from '../crdt/spared-updates.ts';
 import { evictedPages } from '../idempotency/mark-pages.ts';
 import { RECEIPTS_MS } from '../idempotency/receipt-quotas.ts';
 import { areReceiptsInherited } from '../idempotency/receipts.ts';
@@ -34,10 +35,14 @@ function reduce(siblings: Siblings, lwwUntil: Timestamp): Siblings {
   const all = siblings.map(withHead);
   const mayWin = (later: SiblingWithHead): boolean => later.timestamp <= lwwUntil && !losers.includes(later.sibling);
   return all.flatMap((one) => {
-    const later = all.filter((other) => isEarlier(one, other) && mayWin(other));
+    const later = all.filter((other) => isEarlier(one, other) && mayWin(other) && !endsMoreThan(one, other));
     return later.length === 0 || one.marks !== undefined ? [one.sibling] : tombstoneOfLoser(one, later);
   });
 }
+
+/** An earlier delete may end an expiry that a later one leaves (rule deletes-leave-expiry). */
+const endsMoreThan = (earlier: SiblingWithHead, later: SiblingWithHead): boolean =>
+  earlier.isTombstone && later.isTombstone && sparesUpdates(later.sibling.version);
 
 /** Keeps a losing write's receipts, unless later versions have them. Otherwise a retry would win as a new write. */
 function tombstoneOfLoser(lost: SiblingWithHead, later: readonly SiblingWithHead[]): Siblings {

@@ -6,6 +6,7 @@ import { NEVER } from '../workloads/race.ts';
 import { type Call, type Copy, describeCall, type KeyHistory, type Read, ttlMsOf } from '../workloads/retries/calls.ts';
 import { digitOf, digitsOf } from '../workloads/typed-operations.ts';
 import { CallOrder, setsExpiry } from './call-order.ts';
+import { checkQuietDeletes } from './quiet-deletes.ts';
 
 /** As docs/reference/retries.md states it. */
 const RECENT_MS = 2000;
@@ -50,6 +51,7 @@ class RetryChecker {
   }
 
   check(): void {
+    checkQuietDeletes(this.simulation, this.order, this.key, this.history);
     for (const read of this.history.reads) {
       const possible = this.updates.filter(({ call }) => this.order.mayShow(call, read));
       const shown = possible.filter(({ step }) => shows(read, step));

@@ -5,6 +5,8 @@ const FORWARDED = 'test/integration/writes/forwarded-puts.test.ts';
 const FINAL = { rule: 'final-timestamps', test: ABANDONED } as const;
 const TWINS = { rule: 'attempts-end-together', test: 'src/core/crdt/duplicate-entries.slow.test.ts' } as const;
 const DELETED_EXPIRY = { rule: 'deletes-end-expiry', test: 'src/core/crdt/deleted-expiry.test.ts' } as const;
+const SURVIVING_EXPIRY = { ...DELETED_EXPIRY, rule: 'deletes-leave-expiry' } as const;
+const OLD_DELETES = { ...SURVIVING_EXPIRY, test: 'test/integration/writes/surviving-expiries.test.ts' } as const;
 const TOMBSTONES = { ...DELETED_EXPIRY, test: 'test/integration/writes/deleted-expiries.test.ts' } as const;
 const EMPTY_COUNTERS = { ...TWINS, test: 'src/core/crdt/empty-counters.test.ts' } as const;
 const RETRIES = { rule: 'retries-stay-remembered', test: ABANDONED } as const;
@@ -111,14 +113,14 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a delete ends no expiry that it has not seen',
     file: 'core/crdt/deleted-expiry.js',
-    find: 'setter.timestamp < deletedAt',
-    replace: 'false',
+    find: 'setter.timestamp >= deletedAt',
+    replace: 'true',
     ...DELETED_EXPIRY,
   },
   {
     name: 'what returns to a deleted key never expires',
     file: 'core/crdt/deleted-expiry.js',
-    find: '!value.every(setsExpiry)',
+    find: '!setsExpiry(one) && !isSpared(one.sibling.dot)',
     replace: 'true',
     ...DELETED_EXPIRY,
   },
@@ -128,6 +130,43 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
     find: 'nevers.map(({ version }) => version)',
     replace: '[]',
     ...DELETED_EXPIRY,
+  },
+  {
+    name: 'a delete covers the expiry of the updates that it leaves',
+    file: 'core/crdt/surviving-expiry.js',
+    find: '.filter((one) => !isLeft(one))',
+    replace: '.filter(() => false)',
+    ...SURVIVING_EXPIRY,
+  },
+  {
+    name: 'a delete spares updates although its owner lacks a delete that it replaces',
+    file: 'core/crdt/surviving-expiry.js',
+    find: '!isSubset(covered, union(causalClock, before.context))',
+    replace: 'false',
+    ...SURVIVING_EXPIRY,
+  },
+  {
+    name: 'under LWW, a delete that spares updates replaces an earlier one',
+    file: 'core/reduction/value.js',
+    find: '&& !endsMoreThan(one, other)',
+    replace: '',
+    ...OLD_DELETES,
+  },
+  {
+    name: 'an owner that is behind deletes a counter, set or map without reading it',
+    file: 'replication/coordinator/write/key-refresh.js',
+    find: '|| holdsCrdt(deps, write)',
+    replace: '',
+    ...OLD_DELETES,
+  },
+  {
+    name: 'in a simulation, a delete ends the expiry of the updates that it leaves',
+    rule: 'deletes-leave-expiry',
+    file: 'core/crdt/deleted-expiry.js',
+    find: '&& !isSpared(one.sibling.dot)',
+    replace: '',
+    checkers: ['quiet delete'],
+    ...SIMULATED,
   },
   {
     name: 'a tombstone goes before the expiry that it ends',
@@ -293,8 +332,8 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
     name: 'in a simulation, a delete ends no expiry that it has not seen',
     rule: 'deletes-end-expiry',
     file: 'core/crdt/deleted-expiry.js',
-    find: 'setter.timestamp < deletedAt',
-    replace: 'false',
+    find: 'setter.timestamp >= deletedAt',
+    replace: 'true',
     checkers: ['lost update', 'early expiry'],
     seedsMax: 1,
     scenario: 'the first attempt of an increment with a ttl arrives after the key was deleted, and has begun again',

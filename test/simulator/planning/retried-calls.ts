@@ -70,11 +70,7 @@ export class CallDrawer {
   drawKey(stall: Stall): void {
     const { dice } = this;
     const { atMs, forMs } = stall;
-    const subject: Subject = {
-      ...{ key: this.keys++, type: dice.pick(['counter', 'set', 'set', 'map', 'map', 'map']), stall, increments: 0 },
-      ...{ clients: dice.whole(2, 3), field: dice.pick(Object.values(MAP_FIELDS)) },
-      homes: [0, 1, 2].map(() => this.otherNode(stall)),
-    };
+    const subject = this.newSubject(stall);
     const mix = { removals: dice.pick([0, 0.3, 0.5]), expiries: dice.pick([0, 0, 0.2, 0.5]) };
     if (subject.type !== 'counter' && dice.chance(this.habits.large)) this.fill(subject);
     for (let count = dice.whole(0, 3); count > 0; count--)
@@ -94,6 +90,38 @@ export class CallDrawer {
     for (let count = dice.whole(0, theme === 'any' ? 6 : 2); count > 0; count--) this.add(subject, laterMs(), mix);
     for (let count = dice.whole(0, 3); count > 0; count--)
       this.add(subject, laterMs() + AFTERMATH_MS / 2, PLAIN, { kind: 'get', steps: [] });
+  }
+
+  /** One client reads a key, updates it, and deletes it with the old context. Then it may update and delete once more. */
+  drawOldDelete(stall: Stall): void {
+    const { dice } = this;
+    const subject = this.newSubject(stall);
+    const call = (atMs: number, given: Partial<RetriedOperation> = {}) =>
+      this.add(subject, atMs, PLAIN, { client: 0, ...given });
+    const update = (atMs: number) => call(atMs, dice.chance(0.5) ? { ttlMs: dice.pick([300, LONG_TTL_MS]) } : {});
+    const get = { kind: 'get', steps: [] } as const;
+    const firstMs = stall.atMs - PRELUDE_MS + 20;
+    update(firstMs);
+    call(firstMs + 1, get);
+    const laterMs = dice.pick([firstMs + 2, stall.atMs + 1]);
+    update(laterMs);
+    call(laterMs + 1);
+    let atMs = stall.atMs + stall.forMs + dice.whole(0, AFTERMATH_MS / 2);
+    for (let count = dice.whole(1, 2); count > 0; count--) {
+      call(atMs++, { ...get, readsAll: true });
+      call(atMs++, { kind: 'delete', steps: [], context: 'earlier' });
+      call(atMs++, { ...get, readsAll: true });
+      if (dice.chance(0.5)) call(atMs++);
+    }
+  }
+
+  private newSubject(stall: Stall): Subject {
+    const { dice } = this;
+    return {
+      ...{ key: this.keys++, type: dice.pick(['counter', 'set', 'set', 'map', 'map', 'map']), stall, increments: 0 },
+      ...{ clients: dice.whole(2, 3), field: dice.pick(Object.values(MAP_FIELDS)) },
+      homes: [0, 1, 2].map(() => this.otherNode(stall)),
+    };
   }
 
   /** Makes the value large. */

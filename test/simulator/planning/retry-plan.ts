@@ -52,10 +52,12 @@ export function drawRetryPlan(seed: number): Plan {
   const pauses = shape.nodes > shape.n && dice.chance(0.5) ? pausesInTurn(dice, shape, healMs) : [];
   faults.push(...pauses.flatMap((stall) => [...faultsOf(dice, stall, shape), ...missedRetry(dice, stall, shape)]));
   healMs += pauses.length * TURN_MS;
+  const racingOperations = drawAbandonedPuts(dice, shape, [...stalls, ...pauses]);
+  for (const stall of stalls) calls.drawOldDelete(stall);
   return {
     ...{ seed, shape, healMs, isDense: true, hasLastingLinks: true, operations: [] },
     retriedOperations: calls.drawn,
-    racingOperations: drawAbandonedPuts(dice, shape, [...stalls, ...pauses]),
+    racingOperations,
     faults: faults.sort((a, b) => a.atMs - b.atMs),
   };
 }

@@ -14,6 +14,7 @@ import type { HintedWrites } from '../../../core/causality/hinted-writes.ts';
 import { canMergeDelta } from '../../../core/causality/partial-container.ts';
 import { lwwUntil } from '../../../core/cluster/bucket-properties.ts';
 import type { NodeId } from '../../../core/ids.ts';
+import { hasCrdtEntries } from '../../../core/versions/encoded-version.ts';
 import { LWW_FOREVER } from '../../../core/versions/kind.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import { declined, Rejection } from '../../../platform/rpc/transport/rejection.ts';
@@ -83,9 +84,15 @@ export function storeLane<Write extends PlacedWrite>(
 }
 
 function reasonToRefreshFirst(deps: RefreshDeps, terms: StoreTerms, write: WriteToStore): RefreshReason | undefined {
-  if (!concernsCrdt(write) || terms.mode === 'repeat' || !isOwner(deps, terms, write)) return undefined;
-  return mayBeBehind(deps, terms, write) ? 'may be behind' : undefined;
+  const isDeleteWithContext = write.change.kind === 'delete' && write.context !== undefined && !write.isBlind;
+  if (!(concernsCrdt(write) || isDeleteWithContext) || terms.mode === 'repeat') return undefined;
+  if (!isOwner(deps, terms, write) || !mayBeBehind(deps, terms, write)) return undefined;
+  return concernsCrdt(write) || holdsCrdt(deps, write) ? 'may be behind' : undefined;
 }
+
+/** A delete leaves the expiry only of the updates that its owner holds (rule deletes-leave-expiry). */
+const holdsCrdt = ({ replicas }: RefreshDeps, { partition, key }: WriteToStore): boolean =>
+  hasCrdtEntries(replicas.of(partition).container(key).siblings);
 
 /** Refreshes at most once for each reason. It takes a listener, so that no other write runs before the replication. */
 async function refreshAndStore<Write extends PlacedWrite>(

@@ -26,6 +26,7 @@ import { type NewReceipt, pageWith } from '../../../core/crdt/operation-receipts
 import { fieldHash, UNCHECKED_FIELDS } from '../../../core/crdt/receipt-list.ts';
 import { LatestStates, NO_STATES, type SumState } from '../../../core/crdt/sum-states.ts';
 import { removedSums, statesRemoved } from '../../../core/crdt/sums.ts';
+import { FIRST_WITH_SURVIVING_EXPIRY, withSurvivingExpiry } from '../../../core/crdt/surviving-expiry.ts';
 import type { ObjectKey } from '../../../core/ids.ts';
 import { lastTimestamp, visible } from '../../../core/reduction/reduction.ts';
 import { hasCrdtEntries, isTombstone } from '../../../core/versions/encoded-version.ts';
@@ -163,6 +164,12 @@ export class CrdtOperations {
     const added = { dot: { ...dot, counter: dot.counter + 1 }, version: encodeEntry('counter', entry, head) };
     const stored = replaceCovered(deleted.stored, causalClock, dotSetOf(replaced), [added]);
     return { ...deleted, stored, dots: [dot, added.dot] };
+  }
+
+  /** Adds to a delete or put what the CRDT entries that it leaves need to keep their expiry. */
+  withSurvivingExpiry(written: NewWrite, container: Container, causalClock: DotSet): NewWrite {
+    if (!hasCrdtEntries(container.siblings) || !this.deps.hasFormat(FIRST_WITH_SURVIVING_EXPIRY)) return written;
+    return withSurvivingExpiry(written, container, causalClock);
   }
 
   /**

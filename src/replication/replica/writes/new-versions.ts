@@ -100,6 +100,7 @@ export class NewVersions {
         before,
       );
     }
+    written = this.operations.withSurvivingExpiry(written, container, causalClock);
     if (sealed.length === 0) return written;
     const page = {
       dot: { ...dot, counter: dot.counter + written.dots.length },

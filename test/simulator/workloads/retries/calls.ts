@@ -22,6 +22,8 @@ export interface RetriedOperation {
   readonly ttlMs?: number | 'never';
   /** `fresh`: the client reads first. `earlier`: it takes its latest read, if it has one. Left out: no context. */
   readonly context?: 'fresh' | 'earlier';
+  /** The call is a get that waits for all owners. */
+  readonly readsAll?: true;
   readonly level: QuorumLevel;
   readonly sloppy: boolean;
   /** Which of `Idempotency-Key` and `Idempotency-Age` the client sends. Without the former, it does not retry. */
@@ -43,6 +45,8 @@ export interface Read {
   readonly endedMs: number;
   /** `all`: the replicas have converged. */
   readonly reach: 'minority' | 'majority' | 'all';
+  /** All owners have what it shows, though a fallback may have more. */
+  readonly isOfAllOwners: boolean;
   readonly fields: Fields;
   /** By the clock of the world. Infinite: never. */
   readonly expiresMs: number;

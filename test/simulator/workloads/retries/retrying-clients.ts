@@ -130,7 +130,8 @@ export class RetryingClients implements Workload {
     const earlier = context === 'earlier' ? this.observed.get(turnOf(operation)) : undefined;
     const readsFirst = kind === 'get' || (context !== undefined && earlier === undefined);
     const seen = readsFirst ? await this.within(PATIENCE_MS, this.read(operation, nodes.at(-1) ?? 0)) : earlier;
-    if (seen !== undefined) this.observed.set(turnOf(operation), seen);
+    // A later call with an `earlier` context is to have an older one.
+    if (seen !== undefined && !operation.readsAll) this.observed.set(turnOf(operation), seen);
     if (kind !== 'get') await this.write(operation, seen);
   }
 
@@ -140,12 +141,14 @@ export class RetryingClients implements Workload {
     if (machine.node?.membership.view === undefined) return undefined;
     const key = addressOf(operation);
     const beganMs = world.nowMs;
-    const request = { bucket: BUCKET, key: keyOf(key), r, sloppy: false, timeoutMs: TIMEOUT_MS };
+    const level = operation.readsAll ? 'all' : r;
+    const request = { bucket: BUCKET, key: keyOf(key), r: level, sloppy: false, timeoutMs: TIMEOUT_MS };
     const result = await machine.ask(({ keys }) => keys.get(request)).catch((error: unknown) => this.failed(error));
     if (result === undefined) return undefined;
     const read: Read = {
       name: r === 'all' ? 'the last read' : `the read of #${operation.id}`,
       reach: r === 'all' ? 'all' : this.isMajority(result.quorum) ? 'majority' : 'minority',
+      isOfAllOwners: level === 'all',
       ...{ beganMs, endedMs: world.nowMs, ...this.shownIn(operation, result) },
     };
     this.historyOf(key).reads.push(read);
