@@ -241,7 +241,8 @@ export class Client {
     reject(key, key.reference.check(items, expiry, this.period, hasConverged));
   }
 
-  private async send(node: Machine, subject: string, request: HttpRequest, statuses: readonly number[], route?: Route) {
+  /** Records the request, and checks only its status. */
+  async send(node: Machine, subject: string, request: HttpRequest, statuses: readonly number[], route?: Route) {
     const { method, target, headers = [], body = '' } = request;
     const [sentMs, atMs] = [this.nowMs, this.cluster.world.nowMs];
     const response = await (route ?? this.cluster).send(node, request);

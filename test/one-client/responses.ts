@@ -76,7 +76,7 @@ export function describeResponse(response: TestResponse | undefined): string {
   const { code, outcome, detail } = status >= 400 ? problemIn(response) : { code: undefined };
   const shown = status === 300 ? siblingsOf(response).map(({ value }) => value.trimEnd()) : [];
   const body = code === undefined ? shown.join(' | ') || text.replaceAll(/ {2,}/g, '').slice(0, 200) : code;
-  const expires = headers.expires && `expires ${headers.expires.slice(-9, -4)}`;
+  const expires = headers['quorate-expires'] && `expires ${headers['quorate-expires'].slice(-10, -5)}`;
   const quorum = headers['quorate-quorum']?.match(/owners.*fallbacks=\d/)?.[0];
   return [status, body, outcome, status >= 500 && detail, expires, quorum && `(${quorum})`].filter(Boolean).join(' ');
 }

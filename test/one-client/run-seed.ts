@@ -12,7 +12,8 @@ import { Cluster } from './cluster.ts';
 import { drawFault, drawLatencies, slowDown } from './faults.ts';
 import { CLUSTER, History, LOGS } from './history.ts';
 import { NodeClientCalls } from './node-client-calls.ts';
-import { propertiesRequest } from './requests.ts';
+import { OldContexts } from './old-contexts.ts';
+import { type Properties, propertiesRequest } from './requests.ts';
 import { drawStall } from './stalls.ts';
 import { Story } from './story.ts';
 import { Workload } from './workload.ts';
@@ -78,6 +79,15 @@ class Run {
     }
     await this.converge();
     for (let count = 0; count < ABANDONED_ATTEMPTS; count++) await this.abandonAttempt();
+    await this.deleteWithOldContexts();
+  }
+
+  private async deleteWithOldContexts(): Promise<void> {
+    const { dice, cluster, client } = this;
+    const bucket = 'calm';
+    await this.create(bucket, { conflict: dice.pick(['siblings', 'lww'] as const) });
+    const address = { bucket, name: 'k', type: dice.pick(['counter', 'set', 'map'] as const) };
+    await new OldContexts(dice, cluster, client, address, () => this.nextNode()).run();
   }
 
   private async start(): Promise<void> {
@@ -85,11 +95,13 @@ class Run {
     drawLatencies(this.dice, cluster);
     for (const machine of cluster.machines) machine.start();
     await this.untilReady(cluster.machines, POLL_MS);
-    for (const { name, properties } of this.workload.buckets) {
-      const create = () => cluster.send(this.nextNode(), propertiesRequest(name, properties));
-      await this.until(`the creation of ${name}`, async () => (await create())?.status === 204);
-      this.note(`${name} has ${properties.conflict}`, name);
-    }
+    for (const { name, properties } of this.workload.buckets) await this.create(name, properties);
+  }
+
+  private async create(bucket: string, properties: Properties): Promise<void> {
+    const send = () => this.cluster.send(this.nextNode(), propertiesRequest(bucket, properties));
+    await this.until(`the creation of ${bucket}`, async () => (await send())?.status === 204);
+    this.note(`${bucket} has ${properties.conflict}`, bucket);
   }
 
   /** Writes each key once: a second write could hide what the first has left. */

@@ -5,6 +5,7 @@ import { hasCode } from '../../client/client-error.ts';
 import type { BulkRetries } from '../../client/many-keys/bulk-retries.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 import { fieldsOf } from '../../client/requests/response.ts';
+import type { MissingResult, ReadResult } from '../../client/values/results.ts';
 import { COUNTER_TYPE } from '../../features/linearizable/paxos/increment-update.ts';
 import type { DumpedCrdt, DumpedKey, DumpedVersion } from '../load/dump-line.ts';
 
@@ -28,12 +29,13 @@ export class KeyCreator {
 
   /** False if the key has a value, which stays as it is. Errors: ClientError. */
   async create(key: NamedKey): Promise<boolean> {
-    const context = await this.contextIfMissing(key);
-    if (context === undefined) return false;
+    const missing = await this.readIfMissing(key);
+    if (missing === undefined) return false;
     try {
-      return await this.write(key, context);
+      const line = key.merged === undefined ? key : { ...key, merged: withOwnExpiry(key.merged, missing) };
+      return await this.write(line, missing.context);
     } catch (error) {
-      if (hasCode(error, 'wrong-type') && (await this.contextIfMissing(key)) === undefined) return false;
+      if (hasCode(error, 'wrong-type') && (await this.readIfMissing(key)) === undefined) return false;
       throw error;
     }
   }
@@ -53,12 +55,12 @@ export class KeyCreator {
     }
   }
 
-  private async contextIfMissing({ key, name }: NamedKey): Promise<string | undefined> {
+  private async readIfMissing({ key, name }: NamedKey): Promise<MissingResult | undefined> {
     // To a fallback, every key is missing.
     const options = { r: this.r, sloppy: false, timeoutMs: this.options.timeoutMs };
     try {
       const found = await this.retries.run(name, () => this.client.get(this.bucket, key, options));
-      return found.kind === 'missing' ? found.context : undefined;
+      return found.kind === 'missing' ? found : undefined;
     } catch (error) {
       // It is a large collection.
       if (hasCode(error, 'value-too-large')) return undefined;
@@ -99,4 +101,10 @@ export class KeyCreator {
       });
     }
   }
+}
+
+/** A line without an expiry gets that of a new key, and not the one that the key has, or keeps while it is empty. */
+export function withOwnExpiry(merged: DumpedCrdt, found: ReadResult): DumpedCrdt {
+  const keepsExpiry = found.kind !== 'siblings' && found.expires !== undefined && found.facts.bucketTtl === undefined;
+  return keepsExpiry && merged.ttl === undefined ? { ...merged, expires: merged.expires ?? 'never' } : merged;
 }

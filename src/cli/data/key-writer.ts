@@ -20,7 +20,7 @@ import {
 import { hasExpired, withoutExpired } from '../load/expired-values.ts';
 import type { ClusterClock } from './cluster-clock.ts';
 import { KeyCount } from './key-count.ts';
-import { KeyCreator } from './key-creator.ts';
+import { KeyCreator, withOwnExpiry } from './key-creator.ts';
 import { KeyErrors, mayBeApplied, reportDelay } from './key-errors.ts';
 import { PieceWrites, piecesOfLine } from './piece-writes.ts';
 
@@ -324,7 +324,7 @@ export class KeyWriter {
     const operation = isRecreated
       ? merged.operation
       : CRDT_RULES[merged.type].replace({ ...merged.operation }, current);
-    const { ttl, expires = ttl === undefined && keepsExpiry(found) ? 'never' : undefined } = merged;
+    const { ttl, expires } = withOwnExpiry(merged, found);
     const fields = { ttl, expires, context, idempotencyKey: randomUUID() };
     const operate = () =>
       this.client.merged(merged.type, this.bucket, key).operate(operation, { ...this.options, ...fields });
@@ -362,10 +362,6 @@ export class KeyWriter {
 /** A load replaces whatever a key has, so its writes to a linearizable bucket have no condition. */
 const causalContextOf = ({ context }: ReadResult): string | undefined =>
   isOfLinearizable(context) ? undefined : context;
-
-/** Whether an operation would keep an expiry that a new key would not get. */
-const keepsExpiry = (found: ReadResult): boolean =>
-  found.kind === 'value' && found.expires !== undefined && found.facts.bucketTtl === undefined;
 
 /** Waits for all writes even if one fails, because the key must not be written again while any is in flight. */
 async function allOf(writes: readonly Promise<unknown>[]): Promise<void> {

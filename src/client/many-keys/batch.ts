@@ -23,6 +23,7 @@ import {
   contentOf,
   exactExpiry,
   factsOf,
+  keptExpiry,
   type ReadResult,
   siblingOf,
   type WriteResult,
@@ -305,7 +306,8 @@ function resultOf(
   const { code } = problem;
   if (typeof status !== 'number' || typeof code !== 'string')
     throw badResponse(response, 'an item without status or code');
-  if (code === 'not-found' && op === 'get') return withoutContent({ kind: 'missing', ...common }, path);
+  if (code === 'not-found' && op === 'get')
+    return withoutContent({ kind: 'missing', ...keptExpiry(expires), ...common }, path);
   const error = describedProblem(problem, response, status);
   // That this attempt has not applied a write says nothing about the earlier one.
   const mayBeApplied = response.followsUnknown === true && error.outcome === 'not_applied';

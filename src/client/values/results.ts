@@ -1,5 +1,6 @@
 import { CRDT_TYPES, type CrdtType } from '../../core/versions/version.ts';
 import { messageOf } from '../../platform/contracts/errors.ts';
+import { httpDate } from '../../platform/encoding/date-text.ts';
 import { headerText } from '../../platform/encoding/header-text.ts';
 import { contextOf, valueContext } from '../calls/conditions.ts';
 import { definedFields } from '../calls/defined-fields.ts';
@@ -21,7 +22,7 @@ export interface AnswerFacts {
   readonly quorum?: string;
   readonly epoch?: number;
   readonly node?: string;
-  /** The bucket's `ttl`, if it has one, with a read of values that expire. */
+  /** The bucket's `ttl`, if it has one, with a read that shows an expiry. */
   readonly bucketTtl?: string;
   /** Set with a read, if the bucket keeps only the last of concurrent writes. */
   readonly lastWriteWins?: true;
@@ -102,6 +103,10 @@ export interface SiblingsResult extends WriteResult {
 /** The key has no value, as far as the quorum has seen. */
 export interface MissingResult extends WriteResult {
   readonly kind: 'missing';
+  /** The expiry that an emptied set or map keeps, and that an addition without a `ttl` gets. An HTTP date. */
+  readonly expires?: string;
+  /** The same in milliseconds since 1970. */
+  readonly expiresMs?: number;
 }
 
 export type ReadResult = ValueResult | SiblingsResult | MissingResult;
@@ -143,7 +148,14 @@ export function readResult(response: NodeResponse, path: string): ReadResult {
   if (response.status === 204) return withoutContent({ kind: 'missing', ...writeResult(response) }, path);
   if (!isNotFound(response)) throw problemOf(response);
   const context = contextOf(response.headers.get('causal-context'), undefined);
-  return withoutContent({ kind: 'missing', context, facts: factsOf(response) }, path);
+  const expiry = keptExpiry(response.headers.get('quorate-expires'));
+  return withoutContent({ kind: 'missing', ...expiry, context, facts: factsOf(response) }, path);
+}
+
+/** `time`: ISO 8601, if the missing key keeps an expiry. */
+export function keptExpiry(time: unknown): Pick<MissingResult, 'expires' | 'expiresMs'> {
+  const { expiresMs } = exactExpiry(time);
+  return expiresMs === undefined ? {} : { expires: httpDate(expiresMs), expiresMs };
 }
 
 function valueResult(response: NodeResponse, path: string): ValueResult {

@@ -70,6 +70,8 @@ export interface GetResult {
   /** The `Causal-Context` token of what this read has seen. Empty in linearizable buckets. */
   readonly context: string;
   readonly quorum: QuorumReport;
+  /** For a key without a value: the expiry that an emptied set or map keeps for what is added later. */
+  readonly keptExpiresMs?: number | undefined;
   /** For a linearizable key without a value: its last write, as long as the owners remember it. */
   readonly lastWrite?: Dot | undefined;
   /** Set with `explain`. Errors have it in their details. */

@@ -6,6 +6,7 @@ import { checkReplaced, restoreVersions } from '../../core/causality/partial-con
 import type { Sibling, Siblings } from '../../core/causality/sibling-list.ts';
 import type { Timestamp } from '../../core/causality/timestamp.ts';
 import { contextOfWrite, type WriteContext } from '../../core/contexts/write-context.ts';
+import { keptExpiryOf } from '../../core/crdt/deleted-expiry.ts';
 import { contextWithout } from '../../core/crdt/entries.ts';
 import { NO_STATES, type SumState } from '../../core/crdt/sum-states.ts';
 import { mayContinue } from '../../core/crdt/sums.ts';
@@ -15,7 +16,7 @@ import { PartitionMap } from '../../core/partition-map.ts';
 import { isCopyOf } from '../../core/races/put-copies.ts';
 import { ownDeletesOf, pendingChange } from '../../core/reduction/reconcile.ts';
 import { reduce, visible } from '../../core/reduction/reduction.ts';
-import { isTombstone } from '../../core/versions/encoded-version.ts';
+import { hasCrdtEntries, isTombstone } from '../../core/versions/encoded-version.ts';
 import { LWW_FOREVER } from '../../core/versions/kind.ts';
 import { valuesIn } from '../../core/versions/sibling-stats.ts';
 import type { Sequence } from '../../platform/contracts/ports.ts';
@@ -256,6 +257,11 @@ export class Replicas {
   /** The siblings that a client sees: no tombstones, expired values or losers. */
   visible(key: ObjectKey, siblings: Siblings): Siblings {
     return visible(siblings, this.deps.lwwUntil(key), this.deps.nowMs());
+  }
+
+  /** The expiry that a key without visible siblings keeps for later updates. */
+  keptExpiry(siblings: Siblings): number | undefined {
+    return hasCrdtEntries(siblings) ? keptExpiryOf(siblings, this.deps.nowMs()) : undefined;
   }
 
   /**

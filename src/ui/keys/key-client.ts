@@ -13,6 +13,8 @@ export interface Seen {
   readonly etag?: string;
   /** The description of a Redis collection that is too large to read. It has an ETag, but no versions. */
   readonly tooLarge?: string;
+  /** The expiry that an emptied set or map keeps. */
+  readonly keptExpires?: string;
 }
 
 export const exists = ({ versions, tooLarge }: Seen): boolean => versions.length > 0 || tooLarge !== undefined;
@@ -118,7 +120,8 @@ function labelled({ message, document: { field } }: Problem): string {
 
 function seenIn({ status, siblings, context, etag, ...version }: Result): Seen {
   const versions = (siblings ?? (status === 200 ? [version as Version] : [])).map(withOwnExpiry);
-  return { versions, ...(context !== undefined && { context }), ...(etag !== undefined && { etag }) };
+  const kept = status === 404 && version.expires !== undefined && { keptExpires: version.expires };
+  return { versions, ...(context !== undefined && { context }), ...(etag !== undefined && { etag }), ...kept };
 }
 
 /** Whether too few nodes may have responded to a read. If the node waits for them longer than the UI, it seems silent. */
@@ -176,8 +179,8 @@ export function useKey({ bucket, key }: Address): KeyState {
     const timer = setInterval(() => document.hidden || read(), lacksQuorum(error) ? POLL_MS : CHECK_MS);
     return () => clearInterval(timer);
   }, [error, read]);
-  const ends = seen?.versions.flatMap(({ expires }) => (expires === undefined ? [] : Date.parse(expires))) ?? [];
-  const endMs = Math.min(...ends);
+  const ends = [seen?.keptExpires, ...(seen?.versions ?? []).map(({ expires }) => expires)];
+  const endMs = Math.min(...ends.flatMap((end) => (end === undefined ? [] : Date.parse(end))));
   useEffect(() => {
     if (endMs === Number.POSITIVE_INFINITY) return;
     // The clocks of nodes and browser may differ.

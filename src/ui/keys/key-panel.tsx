@@ -111,6 +111,12 @@ export function KeyPanel({ address, changed }: KeyPanelProps): VNode {
       return (
         <>
           {only === undefined && <p>{isStale ? 'That node has no value for this key.' : 'This key does not exist.'}</p>}
+          {seen.keptExpires !== undefined && (
+            <p class="notice" role="status">
+              An emptied set or map has left its expiry: what is added to it expires in {since(seen.keptExpires)},{' '}
+              {moment(seen.keptExpires)}.
+            </p>
+          )}
           {isOffered && (
             <div class="row">
               <Select label="Create a" value={type ?? 'value'} options={['value', ...DATA_TYPES]} onChoose={setKind} />

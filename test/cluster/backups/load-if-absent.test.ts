@@ -43,6 +43,42 @@ const piece = (key: string, number: number, item: string, last?: true) => {
 };
 const pieces = (key: string) => [piece(key, 1, '1'), piece(key, 2, '2'), piece(key, 3, '3', true)];
 
+describe('an emptied set', () => {
+  const expires = '2131-05-01T12:00:00.500Z';
+
+  async function emptied(bucket: string, key: string): Promise<void> {
+    await client.set(bucket, key).add('guest', { expires });
+    await client.set(bucket, key).remove('guest');
+  }
+
+  it('is missing, with its expiry, in single reads, shared ones and batches', async () => {
+    await emptied(SIBLINGS, 'emptied');
+    const { status, headers } = await fetch(`${cluster.url('n1')}/v1/kv/${SIBLINGS}/emptied`);
+    expect([status, headers.get('quorate-expires'), headers.get('expires')]).toEqual([404, expires, null]);
+    const get = () => client.get(SIBLINGS, 'emptied');
+    const reads = [await get(), ...(await Promise.all([get(), get(), get()]))];
+    for (const read of [...reads, ...(await client.batch(SIBLINGS, [{ op: 'get', key: 'emptied' }]))])
+      expect(read).toMatchObject({
+        kind: 'missing',
+        expires: 'Tue, 01 May 2131 12:00:00 GMT',
+        expiresMs: Date.parse(expires),
+      });
+  });
+
+  it.each([[[]], [['--if-absent']]])("passes its expiry to no line, which gets the bucket's: %j", async (options) => {
+    const key = `refilled${options}`;
+    const input = JSON.stringify({ key, type: 'set', operation: { add: ['member'] } });
+    await client.bucket('absent-expiring').configure({ ttl: '1h' });
+    const hoursLeft = async (bucket: string) => {
+      await emptied(bucket, key);
+      expect((await quorate(['load', bucket, ...options, '--url', cluster.url('n1')], input)).code).toBe(0);
+      const found = await client.get(bucket, key);
+      return found.kind === 'value' && Math.round(((found.expiresMs ?? Infinity) - Date.now()) / 3_600_000);
+    };
+    expect([await hoursLeft(SIBLINGS), await hoursLeft('absent-expiring')]).toEqual([Infinity, 1]);
+  });
+});
+
 describe.each(CONFLICTS)('with conflict %s', (conflict) => {
   const bucket = `absent-${conflict}`;
 

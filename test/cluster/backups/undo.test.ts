@@ -214,6 +214,16 @@ describe('undo', () => {
     expect([await textOf('same', 'counter'), await textOf('same', 'k')]).toEqual(['100', 'x']);
   });
 
+  it('refills an emptied set without the expiry that it keeps', async () => {
+    const set = client.set('refilled', 'set');
+    await set.add('member');
+    const since = await moment();
+    await set.remove('member', { ttl: '1h' });
+    expect((await undo('refilled', since, await moment(), '--yes')).stdout).toContain('1 key put back');
+    const found = await client.get('refilled', 'set');
+    expect([await textOf('refilled', 'set'), 'expires' in found]).toEqual(['["member"]', false]);
+  });
+
   it.each(['plain', 'redis'])('brings back a key of %s that a bad expiry has ended after --until', async (bucket) => {
     await client.put(bucket, 'ended', 'good');
     const since = await moment();

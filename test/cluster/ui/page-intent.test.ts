@@ -236,6 +236,14 @@ describe.skipIf(!hasBrowser)('the Keys view', () => {
     await page.getByText('This key does not exist.').waitFor();
   });
 
+  it('shows the expiry that an emptied set keeps', async () => {
+    await store('POST', 'types/set/b/emptied?ttl=2h', '{"add":["guest"]}');
+    await store('POST', 'types/set/b/emptied', '{"remove":["guest"]}');
+    await open('emptied');
+    await page.getByText('This key does not exist.').waitFor();
+    expect(await page.getByText('has left its expiry').textContent()).toMatch(/added to it expires in \d/);
+  });
+
   it('deletes a list that is too large to show, unless it has changed', async () => {
     const append = (items: readonly string[]) =>
       store('POST', 'collections/redis/long', JSON.stringify(items), 'application/vnd.quorate.list+json');

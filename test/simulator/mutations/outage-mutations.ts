@@ -46,8 +46,8 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
     name: 'an owner that may be behind applies an operation at once',
     rule: 'current-key-first',
     file: 'replication/coordinator/write/key-refresh.js',
-    find: 'return mayBeBehind(deps, terms, write)',
-    replace: 'return false',
+    find: '!mayBeBehind(deps, terms, write)',
+    replace: 'true',
     test: STALE_COORDINATOR,
   },
   {

@@ -109,7 +109,9 @@ function resultOf(
   const all = visibleSiblings(deps, key, kept);
   const siblings = dot === undefined ? all : all.filter((one) => sameDot(one.dot, dot));
   const seen = dot === undefined ? container : { ...container, context: contextOfSibling(dot, siblings, container) };
-  return { siblings, context: contextOfRead(deps, view, key, seen, siblings), quorum };
+  const keptExpiresMs = all.length === 0 ? deps.replicas.keptExpiry(kept) : undefined;
+  const result = { siblings, context: contextOfRead(deps, view, key, seen, siblings), quorum };
+  return keptExpiresMs === undefined ? result : { ...result, keptExpiresMs };
 }
 
 /**

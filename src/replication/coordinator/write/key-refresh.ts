@@ -16,7 +16,7 @@ import { lwwUntil } from '../../../core/cluster/bucket-properties.ts';
 import type { NodeId } from '../../../core/ids.ts';
 import { hasCrdtEntries } from '../../../core/versions/encoded-version.ts';
 import { LWW_FOREVER } from '../../../core/versions/kind.ts';
-import { StoreError } from '../../../platform/contracts/errors.ts';
+import { StoreError, tryStore } from '../../../platform/contracts/errors.ts';
 import { declined, Rejection } from '../../../platform/rpc/transport/rejection.ts';
 import { SUSPECT_AFTER_MS } from '../../membership/failure-detection/failure-detector.ts';
 import { FETCH_DELTAS, readDeltasReply, writeDeltasRequest } from '../../replica/messages/fetch-deltas.ts';
@@ -90,9 +90,12 @@ function reasonToRefreshFirst(deps: RefreshDeps, terms: StoreTerms, write: Write
   return concernsCrdt(write) || holdsCrdt(deps, write) ? 'may be behind' : undefined;
 }
 
-/** A delete leaves the expiry only of the updates that its owner holds (rule deletes-leave-expiry). */
+/**
+ * A delete leaves the expiry only of the updates that its owner holds (rule deletes-leave-expiry). A damaged record fails
+ * the step that stores the write, which passes it on to another owner.
+ */
 const holdsCrdt = ({ replicas }: RefreshDeps, { partition, key }: WriteToStore): boolean =>
-  hasCrdtEntries(replicas.of(partition).container(key).siblings);
+  tryStore(() => hasCrdtEntries(replicas.of(partition).container(key).siblings)) === true;
 
 /** Refreshes at most once for each reason. It takes a listener, so that no other write runs before the replication. */
 async function refreshAndStore<Write extends PlacedWrite>(

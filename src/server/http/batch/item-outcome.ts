@@ -4,6 +4,7 @@ import { stringifyExact } from '../../../core/text/exact-json.ts';
 import { OutOfBounds } from '../../../features/linearizable/requests/precondition-failed.ts';
 import { siblingFields, type ValueFields, versionFields } from '../../../keys/sibling-json.ts';
 import type { StoreError } from '../../../platform/contracts/errors.ts';
+import { isoDate } from '../../../platform/encoding/date-text.ts';
 import { jsonValue } from '../../../platform/encoding/json-value.ts';
 import type { GetResult, WriteResult } from '../../../replication/coordinator/api.ts';
 import { readReport, writeReport } from '../data/kv-response.ts';
@@ -61,8 +62,11 @@ export function itemResponse(outcome: ItemOutcome, valueFields: ValueFields): ob
     return { status: 204, context: outcome.result.context };
   const [first] = siblings;
   const context = outcome.result.context === '' ? outcome.fencing : { context: outcome.result.context };
-  if (first === undefined && outcome.kind === 'read')
-    return { status: 404, ...context, error: explain === undefined ? NOT_FOUND : { ...NOT_FOUND, explain } };
+  if (first === undefined && outcome.kind === 'read') {
+    const { keptExpiresMs } = outcome.result;
+    const expiry = keptExpiresMs === undefined ? undefined : { expires: isoDate(keptExpiresMs) };
+    return { status: 404, ...context, ...expiry, error: explain === undefined ? NOT_FOUND : { ...NOT_FOUND, explain } };
+  }
   if (explain !== undefined) return { status: 200, ...context, explain };
   if (outcome.kind === 'written' && outcome.result.isValueLost) return { status: 204, ...context, valueLost: true };
   if (first === undefined) return { status: 204, ...context };

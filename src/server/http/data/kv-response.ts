@@ -37,6 +37,9 @@ export function respondToRead(http: HttpContext, ctx: RequestContext, bucket: st
   const { accept, ifNoneMatch } = ctx.headers;
   addQuorumHeaders(headers, result.context, readReport(result), quorum);
   headers.push(...lastWriteWinsHeaders(http, bucket));
+  // `Expires` would let a cache keep the 404 until then.
+  if (result.keptExpiresMs !== undefined)
+    headers.push('Quorate-Expires', isoDate(result.keptExpiresMs), ...bucketTtlHeaders(http, bucket));
   if (siblings.length === 0) return sendNotFound(ctx, headers, result);
   if (result.explanation !== undefined) return sendJson(ctx, headers, result.explanation);
   const form = siblings.length > 1 ? preferredForm(accept) : 'value';

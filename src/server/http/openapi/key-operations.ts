@@ -73,7 +73,12 @@ const SIBLING_RESPONSES = {
 };
 const notFound: OperationResponse = {
   description: 'The key does not exist.',
-  headers: { ...QUORUM_HEADERS, ...LAST_WRITE_WINS_HEADERS },
+  headers: {
+    ...QUORUM_HEADERS,
+    'Quorate-Expires': z.string().describe('The expiry that an emptied set or map keeps for additions, in ISO 8601.'),
+    ...BUCKET_TTL_HEADERS,
+    ...LAST_WRITE_WINS_HEADERS,
+  },
   content: { [PROBLEM_TYPE]: PROBLEM },
 };
 const MISSES = { 304: { description: 'The value has not changed.', headers: VALUE_HEADERS }, 404: notFound };

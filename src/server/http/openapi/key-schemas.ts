@@ -231,6 +231,7 @@ export const ITEM_RESULT = z
     fence: z.int().optional(),
     valueLost: z.literal(true).optional().describe('With `returnvalue`: the patch was applied, but its value is lost.'),
     ...version.partial().shape,
+    expires: time.optional().describe('With status 404: the expiry that an emptied set or map keeps for additions.'),
     siblings: siblings.optional(),
     explain: EXPLANATION.optional(),
     quorum: text.optional().describe('In a shared request: as `Quorate-Quorum`.'),

@@ -1,0 +1,127 @@
+/** A delete with an old context leaves later updates, and their expiry. */
+
+import { describe, expect, it } from 'vitest';
+import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
+import { HOUR_MS, operation, start } from '../../support/abandoned-attempts.ts';
+import { add, increment } from '../../support/crdts.ts';
+import { put, remove, valuesOf } from '../../support/requests.ts';
+
+const TTL_MS = 8000;
+
+describe.each([
+  ['counter', (number: number) => increment(10 ** number), '110', '1110', '1000'],
+  ['set', (number: number) => add(String(number)), '["1","2"]', '["1","2","3"]', '["3"]'],
+  ['map', (number: number) => increment(10 ** number, 'n'), '{"n":110}', '{"n":1110}', '{"n":1000}'],
+] as const)('a delete with an old context of a %s', (type, step, left, continued, next) => {
+  const update = (number: number, more: Partial<WriteRequest> = {}) => operation(type, step(number), more);
+
+  /** The update 0 precedes the read, and 1 and 2 follow it. The update `expiring` has the `ttl`. */
+  async function afterUpdates({ expiring = 1, nodes = 3, isBehind = false } = {}) {
+    const started = await start(nodes);
+    const { cluster, other, call, readAt } = started;
+    const send = (number: number) => call(update(number, number === expiring ? { ttlMs: TTL_MS } : {}));
+    await send(0);
+    const { context } = await readAt(other, 'all');
+    if (isBehind) started.cutOff();
+    for (const number of [1, 2]) await send(number);
+    await cluster.pass(100);
+    const shown = async () => {
+      const result = await readAt(other, 2);
+      return [valuesOf(result), result.siblings[0]?.expiresMs];
+    };
+    const [, expiresMs] = await shown();
+    return { ...started, context, shown, expiresMs, oldDelete: remove('k', { context }) };
+  }
+
+  describe.each([
+    ['has', 0],
+    ['has not', 1],
+  ])('that %s seen the ttl', (_, expiring) => {
+    it('leaves the expiry, also if it is sent twice', async () => {
+      const { cluster, call, write, third, shown, expiresMs, oldDelete } = await afterUpdates({ expiring });
+      await call(oldDelete);
+      await write(third, oldDelete);
+      expect(await shown()).toEqual([[left], expiresMs]);
+      await cluster.pass(TTL_MS);
+      expect(await shown()).toEqual([[], undefined]);
+    });
+
+    it('does not revive what has expired while two of five nodes are down, and neither does a put', async () => {
+      const { cluster, stalled, outsider, call, shown, oldDelete, context } = await afterUpdates({
+        expiring,
+        nodes: 5,
+      });
+      for (const down of [stalled, outsider]) for (const id of cluster.ids) if (id !== down) cluster.cut(down, id);
+      await cluster.pass(2 * TTL_MS);
+      const { context: withPut } = await call(put('k', 'plain', { context }));
+      expect(await shown()).toEqual([['plain'], undefined]);
+      for (const request of [remove('k', { context: withPut }), oldDelete]) await call(request);
+      expect(await shown()).toEqual([[], undefined]);
+      await call(update(3));
+      expect(await shown()).toEqual([[next], undefined]);
+    });
+
+    it('does not revive what has expired at an owner that has just returned', async () => {
+      const started = await afterUpdates({ expiring, isBehind: true });
+      const { cluster, stalled, write, shown, oldDelete } = started;
+      await cluster.pass(2 * TTL_MS);
+      started.withholdWrites();
+      for (const id of cluster.ids) if (id !== stalled) cluster.mend(stalled, id);
+      await cluster.pass(1500);
+      await write(stalled, { ...oldDelete, w: 1 });
+      await started.heal();
+      expect(await shown()).toEqual([[], undefined]);
+    });
+
+    it('ends the ttl with the next update that has none, and a second delete does not take that back', async () => {
+      const { cluster, call, shown, oldDelete } = await afterUpdates({ expiring });
+      for (const request of [oldDelete, update(3), oldDelete]) await call(request);
+      await cluster.pass(TTL_MS);
+      expect(await shown()).toEqual([[continued], undefined]);
+    });
+  });
+
+  it.each(['siblings', 'lww'] as const)(
+    'lets no abandoned attempt expire an update at an owner that has missed an earlier delete, with %s',
+    async (conflict) => {
+      const { cluster, stalled, other, call, write, readAt, abandon, cutOff, heal, read } = await start();
+      await cluster.settle(cluster.node(other).api.putBucket('b', { conflict }, 2000));
+      const { context } = await readAt(other, 'all');
+      await abandon(update(1, { ttlMs: TTL_MS }));
+      cutOff();
+      await call(remove('k'));
+      await cluster.pass(5000);
+      for (const request of [update(2), remove('k', { context })]) await write(stalled, { ...request, w: 1, r: 1 });
+      await heal();
+      await cluster.pass(TTL_MS);
+      expect(await read()).toEqual([left]);
+    },
+  );
+});
+
+it('a delete that has left an expiry leaves nothing after it', async () => {
+  const { cluster, other, write, readAt, siblingsAt } = await start();
+  await write(other, operation('set', add('tea'), { ttlMs: TTL_MS }));
+  const { context } = await readAt(other, 'all');
+  for (const request of [operation('set', add('milk')), remove('k', { context })]) await write(other, request);
+  await cluster.until(() => cluster.ids.every((id) => siblingsAt(id).length === 0), 'the key to go', 120_000);
+  expect(valuesOf(await readAt(other, 'all'))).toEqual([]);
+});
+
+it('a read of an emptied set shows the expiry that an addition would get', async () => {
+  const { cluster, other, call, readAt } = await start();
+  const emptied = async (ttlMs: number) => {
+    await call(operation('set', add('tea'), { ttlMs }));
+    const [value] = (await readAt(other, 2)).siblings;
+    await call(operation('set', { kind: 'remove', field: '', member: 'tea' }));
+    return value?.expiresMs;
+  };
+  const expiresMs = await emptied(TTL_MS);
+  expect(await readAt(other, 2)).toMatchObject({ siblings: [], keptExpiresMs: expiresMs });
+  await cluster.pass(TTL_MS);
+  const { context, keptExpiresMs } = await readAt(other, 2);
+  expect(keptExpiresMs).toBeUndefined();
+  await emptied(HOUR_MS);
+  await call(remove('k', { context }));
+  expect((await readAt(other, 2)).keptExpiresMs).toBeUndefined();
+});
