@@ -84,12 +84,13 @@ describe.each([
   it.each(['siblings', 'lww'] as const)(
     'lets no abandoned attempt expire an update at an owner that has missed an earlier delete, with %s',
     async (conflict) => {
-      const { cluster, stalled, other, call, write, readAt, abandon, cutOff, heal, read } = await start();
+      const { cluster, stalled, other, write, readAt, abandon, cutOff, heal, read } = await start();
       await cluster.settle(cluster.node(other).api.putBucket('b', { conflict }, 2000));
       const { context } = await readAt(other, 'all');
       await abandon(update(1, { ttlMs: TTL_MS }));
       cutOff();
-      await call(remove('k'));
+      // With a receipt, the tombstone would stay in any case.
+      await write(other, remove('k'));
       await cluster.pass(5000);
       for (const request of [update(2), remove('k', { context })]) await write(stalled, { ...request, w: 1, r: 1 });
       await heal();
