@@ -38,7 +38,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     isStopped: () => isStopped(),
   });
   const sync = createSyncState(base, replica);
-  const calls: Calls = createCalls(base, replica.hlc, {
+  const calls: Calls = createCalls(base, replica, {
     onConnected(peer) {
       if (ports.antiEntropy !== false) repair.antiEntropy.connected(peer);
     },

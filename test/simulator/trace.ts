@@ -69,7 +69,7 @@ export function messageKind(bytes: Uint8Array): MessageKind | undefined {
     reader.varint();
     let kind = reader.u8();
     if (markedFormat(kind) !== undefined) kind = reader.u8();
-    if (kind === ENVELOPE.due) {
+    while (kind === ENVELOPE.led || kind === ENVELOPE.due) {
       reader.varint();
       kind = reader.u8();
     }

@@ -40,12 +40,13 @@ export function noticeMethod(message: Uint8Array): number | undefined {
   return envelope[0] === ENVELOPE.notice ? envelope[1] : undefined;
 }
 
-/** The message after its sender's hybrid clock, the mark of an upgraded sender, and the deadline. */
+/** The message after its sender's clocks, the mark of an upgraded sender, and the deadline. */
 function withoutHeader(message: Uint8Array): Uint8Array {
   const reader = new ByteReader(message);
   reader.varint();
   if (markedFormat(reader.peekVarint()) !== undefined) reader.u8();
-  if (reader.peekVarint() === ENVELOPE.due) {
+  for (const wrapper of [ENVELOPE.led, ENVELOPE.due]) {
+    if (reader.peekVarint() !== wrapper) continue;
     reader.u8();
     reader.varint();
   }

@@ -6,6 +6,7 @@ import { LWW_FOREVER } from '../../core/versions/kind.ts';
 import type { Calls } from '../../platform/rpc/calls.ts';
 import type { MembershipView } from '../../replication/membership/membership-view.ts';
 import { Recovery } from '../../replication/recovery/recovery.ts';
+import { CutClock } from '../../replication/replica/cut-clock.ts';
 import { LwwProof } from '../../replication/replica/expiry/lww-proof.ts';
 import { Fallback } from '../../replication/replica/hints/fallback.ts';
 import { FIND_HINTED_KEYS, hintedKeysHandler } from '../../replication/replica/hints/find-hinted-keys.ts';
@@ -122,5 +123,5 @@ function createReplicas({ config, ports, membership, common, nowMs }: NodeBase, 
     observer,
     onUnsentDelete,
   });
-  return { hlc, lwwUntilOf, lwwProof, versions, replicas };
+  return { hlc, cutClock: new CutClock(hlc, common.clock), lwwUntilOf, lwwProof, versions, replicas };
 }

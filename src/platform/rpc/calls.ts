@@ -13,6 +13,7 @@ import {
   writeDeadline,
   writeFailure,
   writeFormatMark,
+  writeLead,
   writeNotice,
   writeReply,
   writeRequest,
@@ -60,6 +61,8 @@ export interface CallsOptions {
   readonly logger: Logger;
   /** This node's hybrid logical clock, which every message carries (rule causal-timestamps). Default: none. */
   readonly hlc?: MessageClock;
+  /** The clock that orders the changes in backups (rule backups-are-cuts). Default: none. */
+  readonly cutClock?: { readonly last: Timestamp; observe(timestamp: Timestamp): void };
   /** Every message announces the format of its sender's data folder (rule upgrade-before-data). Default: none. */
   readonly folder?: UpgradableFolder;
   /** For methods with an epoch. Default: their requests never wait. */
@@ -291,7 +294,6 @@ export class Calls implements ReplySender {
   private received(from: NodeId, message: Uint8Array): void {
     try {
       const reader = new ByteReader(message);
-      this.hlc.observePeer(from, reader.varint() as Timestamp);
       this.dispatch(from, reader);
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
@@ -301,12 +303,19 @@ export class Calls implements ReplySender {
   }
 
   private dispatch(from: NodeId, reader: ByteReader): void {
+    let timestamp = reader.varint() as Timestamp;
+    this.hlc.observePeer(from, timestamp);
     let kind = reader.u8();
     const format = markedFormat(kind);
     if (format !== undefined) {
       this.folder.onPeerFormat(format);
       kind = reader.u8();
     }
+    if (kind === ENVELOPE.led) {
+      timestamp = (timestamp + reader.varint()) as Timestamp;
+      kind = reader.u8();
+    }
+    this.options.cutClock?.observe(timestamp);
     let dueMs = Number.POSITIVE_INFINITY;
     if (kind === ENVELOPE.due) {
       dueMs = reader.varint();
@@ -388,6 +397,9 @@ export class Calls implements ReplySender {
   }
 
   private withHeader(writer: ByteWriter): ByteWriter {
-    return writeFormatMark(writer.reset().varint(this.hlc.last), this.folder.format);
+    const { last } = this.hlc;
+    const { format } = this.folder;
+    writeFormatMark(writer.reset().varint(last), format);
+    return writeLead(writer, (this.options.cutClock?.last ?? last) - last, format);
   }
 }

@@ -7,9 +7,10 @@
  * reply    [hlc][2][u32 nonce][id][body]
  * failure  [hlc][3][u32 nonce][id][code][message], and [subcode] if it has one
  * due      [hlc][4][deadlineMs], then a notice or request without its hlc
+ * led      [hlc][5][lead], then any of the above without its hlc
  * marked   [hlc][format - 1], then any of the above without its hlc
  * ```
- * `hlc` is the sender's hybrid logical clock timestamp.
+ * `hlc` is the sender's hybrid logical clock timestamp, and `lead` how far its cut clock is ahead of that.
  * `nonce` belongs to one run of the caller's process, `id` to one call of that run. A request carries the time that
  * remains, rounded down, since clocks differ. `deadlineMs` is on the receiver's monotonic clock, for messages that must
  * not take effect late. `marked` wraps every message of a node, and announces the format of its data folder.
@@ -18,7 +19,7 @@
 import type { ByteReader, ByteWriter } from '../../core/bytes.ts';
 import { ERROR_CODES, type PeerError, SUBCODES } from '../contracts/errors.ts';
 
-export const ENVELOPE = { notice: 0, request: 1, reply: 2, failure: 3, due: 4 } as const;
+export const ENVELOPE = { notice: 0, request: 1, reply: 2, failure: 3, due: 4, led: 5 } as const;
 
 const MARKED_FORMATS = { least: 9, latest: 11 } as const;
 
@@ -31,6 +32,13 @@ export function writeFormatMark(writer: ByteWriter, format: number): ByteWriter 
 export function markedFormat(byte: number): number | undefined {
   const format = byte + 1;
   return format >= MARKED_FORMATS.least && format <= MARKED_FORMATS.latest ? format : undefined;
+}
+
+const FIRST_WITH_LEADS = 11;
+
+/** `format`: that of the sender's data folder. */
+export function writeLead(writer: ByteWriter, lead: number, format: number): ByteWriter {
+  return lead > 0 && format >= FIRST_WITH_LEADS ? writer.u8(ENVELOPE.led).varint(lead) : writer;
 }
 
 const MESSAGE_CHARS_MAX = 256;
