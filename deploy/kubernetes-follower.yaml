@@ -4,7 +4,7 @@ kind: StatefulSet
 metadata:
   name: quorate-follower
 spec:
-  # The nodes refuse a second follower.
+  # A second follower would only wait.
   replicas: 1
   serviceName: quorate-follower
   selector:

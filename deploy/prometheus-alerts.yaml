@@ -160,10 +160,10 @@ groups:
   - name: quorate-backups
     rules:
       - alert: QuorateFollowerStopped
-        expr: max_over_time(quorate_follower_lag_seconds[10m]) > 300
+        expr: max_over_time(quorate_follower_lag_seconds[10m]) > 50
         labels: { severity: warning }
         annotations:
-          summary: The continuous backup does not cover {{ or $labels.node $labels.instance }}.
+          summary: '{{ or $labels.node $labels.instance }} knows of no recent moment that can be restored from the continuous backup.'
 
   - name: quorate-clocks
     rules:

@@ -24,6 +24,8 @@ export interface ClusterAddress extends Pick<ClientOptions, 'token' | 'ca'> {
   readonly processes?: ClusterView['members'];
   /** Options that address the same cluster, for the next command to type: ` --url 10.0.0.1:8081`. */
   readonly options: string;
+  /** Reads the cluster's file and its secret again. Errors: as {@link clusterAddress}. */
+  readonly reread?: () => Promise<ClusterAddress>;
 }
 
 export interface AddressOptions {

@@ -108,10 +108,15 @@ function addBackup(program: Command, exitWith: ExitWith): void {
     'copy the cluster, or the node of --node or --url, to a folder; exit with 9 if data is missing',
     { unless: 'moments' },
   )
-    .argument('<folder>', 'the target folder, which must be new or empty')
+    .argument('[folder]', 'the target folder, which must be new or empty; only --unfollow needs none')
     .option('--all', 'copy all nodes, also with --node or --url')
     .option('--follow', 'keep a continuous backup of the cluster in the folder, until Ctrl-C')
-    .option('--keep <duration>', 'with --follow: how far back it must reach; default: 7d', durationMs)
+    .option(
+      '--keep <duration>',
+      'with --follow: how far back it must reach; default: as before, at first 7d',
+      durationMs,
+    )
+    .option('--yes', 'with --keep: delete the moments that a shorter period does not reach')
     .addOption(
       new Option('--moments', 'list the times that a continuous backup covers; exit with 9 if it is behind').conflicts([
         'follow',
@@ -125,7 +130,7 @@ function addBackup(program: Command, exitWith: ExitWith): void {
       new Option('--unfollow', 'tell the nodes that the continuous backup has ended for good').conflicts('follow'),
     )
     .action(
-      exitWith(async (folder: string, options: BackupOptions) =>
+      exitWith(async (folder: string | undefined, options: BackupOptions) =>
         (await import('./backup/backup-command.ts')).backup(folder, options),
       ),
     );

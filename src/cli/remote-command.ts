@@ -25,12 +25,16 @@ export function remote(program: Command, name: string, description: string, { un
     .hook('preAction', async (command) => {
       if (command.getOptionValue(unless) !== undefined) return;
       const options: AddressOptions = command.opts();
-      const address = await clusterAddress(options);
-      const isNodeNamed = options.url !== undefined || options.node !== undefined;
+      const address = await addressFrom({ ...options });
       // Commands pass on the remaining options, some of them as the change to make.
       for (const name of ['config', 'node']) Reflect.deleteProperty(options, name);
-      command.setOptionValue('url', { ...address, isNodeNamed });
+      command.setOptionValue('url', address);
     });
+}
+
+async function addressFrom(options: AddressOptions): Promise<ClusterAddress> {
+  const isNodeNamed = options.url !== undefined || options.node !== undefined;
+  return { ...(await clusterAddress(options)), isNodeNamed, reread: () => addressFrom(options) };
 }
 
 /** Formats the next command to type for the same cluster: `npx quorate apply --url 10.0.0.1:8081`. */

@@ -23,7 +23,7 @@ export function registerNodeMetrics(registry: Registry, node: Node, store: Store
   slownessMetrics(metrics, node);
   metrics.duration(
     'follower_lag',
-    'For how long the continuous backup has not covered this node. 0 without one.',
+    'The age of the newest moment that can be restored from the continuous backup. 0 without one.',
     () => node.changes.lagMs,
   );
 }

@@ -45,7 +45,8 @@ export class StorageEngine implements Store, WatchedStore {
   private timer: Timer | undefined;
   private checkpointing: Promise<void> | undefined;
   private watched: { readonly partition: Partition; readonly changed: (key: ObjectKey) => void } | undefined;
-  private tapped: { readonly since: Sequence; readonly changed: (changes: readonly StoreChange[]) => void } | undefined;
+  private taps: readonly { readonly since: Sequence; readonly changed: (changes: readonly StoreChange[]) => void }[] =
+    [];
 
   constructor(
     private readonly settings: StoreSettings,
@@ -172,10 +173,10 @@ export class StorageEngine implements Store, WatchedStore {
   }
 
   tap(changed: (changes: readonly StoreChange[]) => void): () => void {
-    invariant(this.tapped === undefined, 'one tap at a time');
-    this.tapped = { since: this.log.lastSequence, changed };
+    const tap = { since: this.log.lastSequence, changed };
+    this.taps = [...this.taps, tap];
     return () => {
-      this.tapped = undefined;
+      this.taps = this.taps.filter((one) => one !== tap);
     };
   }
 
@@ -233,8 +234,8 @@ export class StorageEngine implements Store, WatchedStore {
     // Memory first: a change that fails, because the state table is unreadable, must not be in the log.
     this.contents.apply(record, this.log.lastSequence + logged.length, logged, weight);
     this.log.append(logged);
-    // Splices refer to a change since the last checkpoint, which the tap may have missed.
-    this.tapped?.changed(this.checkpointer.completed >= this.tapped.since ? logged : [record]);
+    // Splices refer to a change since the last checkpoint, which a tap may have missed.
+    for (const { since, changed } of this.taps) changed(this.checkpointer.completed >= since ? logged : [record]);
     this.checkpointLater();
     return this.log.lastSequence;
   }

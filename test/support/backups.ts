@@ -1,15 +1,30 @@
 /** Test helpers for backups. */
 
 import { BackupReader } from '../../src/features/backups/backup-reader.ts';
-import { foundBackup, receiveBackup, restoreBackup, type Step } from '../../src/features/backups/backup-transfer.ts';
+import {
+  foundBackup,
+  receiveCopy,
+  restoreBackup,
+  type Step,
+  sealCopy,
+} from '../../src/features/backups/backup-transfer.ts';
 import { mergeBackups } from '../../src/features/backups/merged-backups.ts';
 import { type FoundBackup, restoredCluster } from '../../src/features/backups/restored-cluster.ts';
 import { loadHashes } from '../../src/platform/system/hash.ts';
 import { systemRandom } from '../../src/platform/system/system-random.ts';
+import type { Checksum32, StateTable } from '../../src/storage/devices.ts';
 import type { InProcessCluster } from './in-process-cluster.ts';
 import { MemoryStateTable } from './memory-devices.ts';
 
 export const atOnce = () => Promise.resolve();
+
+/** Makes a backup of a node's stream. `received` is awaited after each frame. */
+export const receiveBackup = async (
+  frames: AsyncIterable<Uint8Array>,
+  state: StateTable,
+  checksum32: Checksum32,
+  received: Step = atOnce,
+) => sealCopy(await receiveCopy(frames, state, checksum32, received), atOnce);
 
 export interface TakenBackup extends FoundBackup {
   readonly state: MemoryStateTable;
@@ -20,7 +35,7 @@ export async function backupOf(cluster: InProcessCluster, id: string, received: 
   const { checksum32 } = await loadHashes();
   const state = new MemoryStateTable();
   const { frames } = cluster.node(id).backups.begin();
-  await cluster.settle(receiveBackup(frames, state, checksum32, { received, readBack: atOnce }));
+  await cluster.settle(receiveBackup(frames, state, checksum32, received));
   const found = foundBackup(BackupReader.ofTable(state, checksum32));
   if (found === undefined) throw new Error('the copy is no backup');
   return { state, ...found };

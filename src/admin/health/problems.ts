@@ -30,8 +30,8 @@ export interface HealthContext {
   readonly follower: { readonly lagMs: number };
 }
 
-/** A restart of the follower takes less. */
-const FOLLOWER_LAG_MS_MAX = 60_000;
+/** A restart of the follower takes less, and whatever stops the backup shows within a minute. */
+const FOLLOWER_LAG_MS_MAX = 50_000;
 
 /** A kind of problem. `id`: the affected node. */
 interface ProblemKind<Subject> {
@@ -234,10 +234,10 @@ const OWN: ProblemKinds<HealthContext> = {
   },
   unfollowed: {
     applies: ({ follower }) => follower.lagMs > FOLLOWER_LAG_MS_MAX,
-    problem: (id) => `the continuous backup does not cover ${id}`,
+    problem: (id) => `${id} knows of no recent moment that can be restored from the continuous backup`,
     effect: () => 'mistakes that happen now may be impossible to undo',
     action: () =>
-      'Start `quorate backup FOLDER --follow`, or look at its output. If it is not wanted, use `--unfollow`',
+      'Start `quorate backup FOLDER --follow`, or look at its output. If it is not wanted, run `quorate backup --unfollow`',
   },
   'hints-full': {
     applies: ({ node: { hints } }) => hints.bytes >= 0.9 * hints.bytesMax,

@@ -3,15 +3,16 @@ import { FatalError } from '../../platform/contracts/errors.ts';
 import { loadHashes } from '../../platform/system/hash.ts';
 import { makeStateFolders, requireOnly } from '../../storage/state/state-folders.ts';
 import { EXIT } from '../exit-codes.ts';
-import { follow, unfollow } from '../follow/follow-command.ts';
+import { follow } from '../follow/follow-command.ts';
 import { showMoments } from '../follow/moments-command.ts';
+import { unfollow } from '../follow/unfollow-command.ts';
 import { interruptible } from '../interruptible.ts';
 import { clientOf, type UrlOptions } from '../remote-command.ts';
 import { targetNodes } from '../target-nodes.ts';
 import { print, say } from '../terminal.ts';
 import { membersWithData } from './backup-coverage.ts';
 import { backupCluster } from './cluster-backup.ts';
-import { backupNode, hasGaps, type NodeBackup, reportBackup } from './node-backup.ts';
+import { copyNode, hasGaps, type NodeBackup, reportBackup, sealNodeCopy } from './node-backup.ts';
 
 /** Each node gets a new base that often. */
 const KEEP_MS_MIN = 10_000;
@@ -20,6 +21,7 @@ export interface BackupOptions extends UrlOptions {
   readonly all?: true;
   readonly follow?: true;
   readonly keep?: number;
+  readonly yes?: true;
   readonly moments?: true;
   readonly unfollow?: true;
 }
@@ -29,11 +31,13 @@ export interface BackupOptions extends UrlOptions {
  * backup is kept, but lacks data. Errors: ClientError if no node responds; FatalError if the folder is in use (2), or
  * no backup was made.
  */
-export function backup(folder: string, options: BackupOptions): Promise<number> {
+export function backup(folder: string | undefined, options: BackupOptions): Promise<number> {
   if (options.keep !== undefined && (!options.follow || options.keep < KEEP_MS_MIN))
     throw new FatalError('--keep: expected at least 10s, and --follow', EXIT.usage);
-  if (options.follow) return follow(folder, options);
+  if (options.yes && options.keep === undefined) throw new FatalError('--yes: expected --keep', EXIT.usage);
   if (options.unfollow) return unfollow(folder, options);
+  if (folder === undefined) throw new FatalError('expected a folder', EXIT.usage);
+  if (options.follow) return follow(folder, options);
   if (options.moments) return showMoments(folder);
   return options.url.isNodeNamed && !options.all ? backupShare(folder, options) : backupAll(folder, options);
 }
@@ -57,8 +61,11 @@ async function backupShare(folder: string, options: UrlOptions): Promise<number>
   const backups = await interruptible((signal, track) =>
     makeStateFolders(folders, async (states) => {
       const received: NodeBackup[] = [];
-      for (const [index, state] of states.entries())
-        received.push(await backupNode((nodes[index]?.options ?? options).url, state, { checksum32, signal, track }));
+      const transfer = { checksum32, signal, track };
+      for (const [index, state] of states.entries()) {
+        const copy = await copyNode((nodes[index]?.options ?? options).url, state, transfer);
+        received.push(await sealNodeCopy(copy, transfer));
+      }
       return received;
     }),
   );

@@ -1,12 +1,6 @@
 /** What the backups of a cluster's members have together, and what they lack. */
 import type { RingView } from '../../admin/api.ts';
-import { isMember } from '../../core/cluster/member-status.ts';
-import {
-  coverageOf,
-  type DescribedCopy,
-  type FoundBackup,
-  latestStateOf,
-} from '../../features/backups/restored-cluster.ts';
+import { coverageOf, type FoundBackup, latestStateOf } from '../../features/backups/restored-cluster.ts';
 import { countOf } from '../progress.ts';
 import { missingPartitions } from './missing-partitions.ts';
 
@@ -22,19 +16,14 @@ export function membersWithData<Member extends { readonly state: string }>(membe
   return members.filter(({ state }) => state !== 'waiting' && state !== 'down');
 }
 
-/** Leaves out the nodes that have left the cluster meanwhile, whose backups `restore` refuses. */
-export function ofCurrentMembers<Backup extends DescribedCopy>(backups: readonly Backup[]): readonly Backup[] {
-  return backups.filter(({ identity, metadata }) => {
-    const own = metadata.state.members.find(({ id }) => id === identity.node);
-    return own !== undefined && isMember(latestStateOf(backups), own.id, own.number);
-  });
-}
-
-/** `backups`: at least one. `failures`: why members have none. `ring`: the owners before the first backup began. */
+/**
+ * `backups`: at least one. `failures`: why members have none. `ring`: the owners before the first backup began, unless
+ * all backups are of one instant.
+ */
 export function backupCoverage(
   backups: readonly FoundBackup[],
   failures: ReadonlyMap<string, string>,
-  ring: RingView,
+  ring: RingView | undefined,
 ): BackupCoverage {
   const members = membersWithData(latestStateOf(backups).members).map(({ id }) => id);
   const absent = members.filter((id) => !backups.some(({ identity }) => identity.node === id));
@@ -44,7 +33,7 @@ export function backupCoverage(
   const { partitions, missing } = coverageOf(backups);
   if (missing.length > 0) problems.push(`${missingPartitions(backups)}: \`restore\` needs --accept-loss`);
   const reported = new Set(missing);
-  const moved = ring.partitions.filter(
+  const moved = (ring?.partitions ?? []).filter(
     (before) => !reported.has(before.partition) && !backups.some((one) => hasStayed(before, one)),
   );
   if (moved.length > 0)

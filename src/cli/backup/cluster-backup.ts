@@ -1,31 +1,28 @@
 import { join } from 'node:path';
-import { setTimeout } from 'node:timers/promises';
 import type { ClusterView, RingView } from '../../admin/api.ts';
-import { ClientError, hasCode } from '../../client/client-error.ts';
+import type { Timestamp } from '../../core/causality/timestamp.ts';
+import { ofCurrentMembers } from '../../features/backups/restored-cluster.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import { loadHashes } from '../../platform/system/hash.ts';
-import type { StateTable } from '../../storage/devices.ts';
-import { makeStateFolders, requireOnly } from '../../storage/state/state-folders.ts';
+import { makeStateFolders, requireOnly, scratchFolderOf } from '../../storage/state/state-folders.ts';
 import type { ClusterAddress } from '../cluster-address.ts';
 import { interruptible, type TrackProgress } from '../interruptible.ts';
-import { say } from '../terminal.ts';
-import { type BackupCoverage, backupCoverage, membersWithData, ofCurrentMembers } from './backup-coverage.ts';
+import { type BackupCoverage, backupCoverage, membersWithData } from './backup-coverage.ts';
 import { type Member, MemberAddresses } from './member-addresses.ts';
-import { backupNode, type NodeBackup, type Transfer } from './node-backup.ts';
+import { isMemberFailure, MemberBackup } from './member-backup.ts';
+import { CONCURRENT_NODES_MAX } from './member-copy.ts';
+import type { NodeBackup, Transfer } from './node-backup.ts';
 
 export interface ClusterBackup extends BackupCoverage {
   readonly backups: readonly NodeBackup[];
 }
 
-/** All copies share one thread and one disk here, and a node spends at most a quarter of its time on its own. */
-export const CONCURRENT_NODES_MAX = 4;
-/** A node sends one backup at a time. The command waits about ten minutes for its turn. */
-const BUSY_RETRIES_MAX = 600;
-const BUSY_RETRY_MS = 1000;
-
 /**
  * Backs up each member to a folder of its name within `folder`, and leaves out those that fail. The folders are
  * finished together, so a killed command leaves nothing that passes for a backup. `before`: the cluster at the start.
+ *
+ * A node copies each partition at another time. So the command also saves the changes of all nodes until the last copy is
+ * complete, and brings each copy to one timestamp (rule backups-are-cuts).
  *
  * Errors: FatalError (2) if the folder is in use; FatalError if it cannot be written, or no member was backed up.
  */
@@ -41,65 +38,82 @@ export async function backupCluster(
   const addresses = new MemberAddresses(address, before.cluster);
   return interruptible((signal, track) =>
     makeStateFolders(members.map(folderOf), async (states, discard) => {
-      const { received, failures } = await backupMembers(members, states, addresses, { checksum32, signal, track });
-      const backups = ofCurrentMembers(received);
+      const parts = members.flatMap((member, index) => {
+        const state = states[index];
+        return state === undefined ? [] : [new MemberBackup(member, state, scratchFolderOf(folderOf(member)))];
+      });
+      const run = new BackupRun(parts, { checksum32, signal, track });
+      const backups = ofCurrentMembers(await run.take(addresses));
       if (backups.length === 0)
-        throw new FatalError(['no node was backed up', ...[...failures].map((one) => one.join(': '))].join('\n'));
-      for (const member of members)
-        if (!backups.some(({ identity }) => identity.node === member.id)) discard(folderOf(member));
-      return { backups, ...backupCoverage(backups, failures, before.ring) };
+        throw new FatalError(['no node was backed up', ...[...run.failures].map((one) => one.join(': '))].join('\n'));
+      const kept = parts.filter(({ member }) => backups.some(({ identity }) => identity.node === member.id));
+      for (const part of parts) if (!kept.includes(part)) discard(folderOf(part.member));
+      const isCut = kept.every(({ isAtCut }) => isAtCut);
+      const { summary, problems } = backupCoverage(backups, run.failures, isCut ? undefined : before.ring);
+      return { backups, summary, problems: [...problems, ...cutProblems(kept)] };
     }),
   );
 }
 
-/** A member's failure is noted. Any other, such as a full disk, stops all transfers, and is thrown once they have ended. */
-async function backupMembers(
-  members: readonly Member[],
-  states: readonly StateTable[],
-  addresses: MemberAddresses,
-  transfer: Transfer,
-): Promise<{ readonly received: readonly NodeBackup[]; readonly failures: ReadonlyMap<string, string> }> {
-  const stop = new AbortController();
-  const { signal } = stop;
-  transfer.signal.throwIfAborted();
-  transfer.signal.addEventListener('abort', () => stop.abort(transfer.signal.reason));
-  const received = new Map<string, NodeBackup>();
-  const failures = new Map<string, string>();
-  const queue = members.entries();
-  const work = async (line: number): Promise<void> => {
-    for (const [index, member] of queue) {
-      const state = states[index];
-      if (state === undefined || signal.aborted) return;
-      const track: TrackProgress = (what, total) => transfer.track(`${member.id}: ${what}`, total, line);
-      try {
-        const address = await addresses.of(member, signal);
-        received.set(member.id, await backupMember(member, address, state, { ...transfer, signal, track }));
-      } catch (error) {
-        if (error instanceof ClientError || error instanceof FatalError) failures.set(member.id, error.message);
-        else stop.abort(error);
-      }
-    }
-  };
-  await Promise.all(Array.from({ length: CONCURRENT_NODES_MAX }, (_, line) => work(line)));
-  signal.throwIfAborted();
-  return { received: members.flatMap(({ id }) => received.get(id) ?? []), failures };
+function cutProblems(parts: readonly MemberBackup[]): readonly string[] {
+  const missed = parts.flatMap(({ member, missedCut }) =>
+    missedCut === undefined ? [] : `the changes of ${member.id} during the backup are missing: ${missedCut}`,
+  );
+  const effect = 'the backup is not of one instant, and may have writes without those that led to them: take it again';
+  return missed.length === 0 ? [] : [...missed, effect];
 }
 
-export async function backupMember(
-  { id }: Member,
-  address: ClusterAddress,
-  state: StateTable,
-  transfer: Transfer,
-): Promise<NodeBackup> {
-  for (let retries = 0; ; retries++) {
+class BackupRun {
+  /** Why members have no backup. */
+  readonly failures = new Map<string, string>();
+  private readonly stop = new AbortController();
+
+  constructor(
+    private readonly parts: readonly MemberBackup[],
+    private readonly transfer: Transfer,
+  ) {}
+
+  async take(addresses: MemberAddresses): Promise<readonly NodeBackup[]> {
+    const { parts, stop } = this;
+    const { signal } = this.transfer;
+    signal.throwIfAborted();
+    signal.addEventListener('abort', () => stop.abort(signal.reason));
+    const sealed = new Map<MemberBackup, NodeBackup | undefined>();
     try {
-      const backup = await backupNode(address, state, transfer);
-      if (backup.identity.node === id) return backup;
-      throw new FatalError(`${address.node} leads to several nodes, as a load balancer does`);
-    } catch (error) {
-      if (!hasCode(error, 'overloaded') || retries === BUSY_RETRIES_MAX) throw error;
-      if (retries === 0) say(`waiting for ${id}, which is busy with another backup or overloaded`);
-      await setTimeout(BUSY_RETRY_MS, undefined, { signal: transfer.signal });
+      await this.forEach(CONCURRENT_NODES_MAX, async (part, transfer) =>
+        part.copy(await addresses.of(part.member, transfer.signal), transfer),
+      );
+      const cut = Math.max(...parts.map(({ copiedAt }) => copiedAt)) as Timestamp;
+      await this.forEach(parts.length, (part) => part.recordUpTo(cut));
+      await this.forEach(CONCURRENT_NODES_MAX, async (part, transfer) => {
+        sealed.set(part, await part.seal(transfer));
+      });
+    } finally {
+      await Promise.all(parts.map((part) => part.close()));
     }
+    return parts.flatMap((part) => sealed.get(part) ?? []);
+  }
+
+  /** A member's failure is noted. Any other, such as a full disk, stops all work, and is thrown once that has ended. */
+  private async forEach(atOnce: number, work: (part: MemberBackup, transfer: Transfer) => Promise<void>) {
+    const { failures, stop, transfer } = this;
+    const { signal } = stop;
+    const queue = this.parts.filter(({ member }) => !failures.has(member.id)).values();
+    const serve = async (line: number): Promise<void> => {
+      for (const part of queue) {
+        if (signal.aborted) return;
+        const { id } = part.member;
+        const track: TrackProgress = (what, total) => transfer.track(`${id}: ${what}`, total, line);
+        try {
+          await work(part, { ...transfer, signal, track });
+        } catch (error) {
+          if (!isMemberFailure(error)) return stop.abort(error);
+          failures.set(id, error.message);
+          await part.close();
+        }
+      }
+    };
+    await Promise.all(Array.from({ length: atOnce }, (_, line) => serve(line)));
+    signal.throwIfAborted();
   }
 }

@@ -13,6 +13,12 @@ type Probe = { readonly node: string | undefined } | { readonly failure: string 
 
 const PROBE_MS = 10_000;
 
+/** The addresses that the cluster knows of a member, with the scheme of the given ones. */
+export function memberUrls(member: Member, given: ClusterAddress): readonly string[] {
+  const scheme = nodeUrls(given.urls).some((url) => url.startsWith('https:')) ? 'https' : 'http';
+  return [member, member.internal, member.announced].flatMap((one) => (one?.host ? memberUrl(one, scheme) : []));
+}
+
 /**
  * Finds an address at which this machine reaches a member. Behind NAT or a tunnel, those that the cluster knows may
  * lead nowhere, to another node, or even to another cluster.
@@ -28,8 +34,7 @@ export class MemberAddresses {
   /** Tries the member's own addresses, and then those that the command was given. Errors: FatalError. */
   async of(member: Member, signal: AbortSignal): Promise<ClusterAddress> {
     const given = nodeUrls(this.given.urls);
-    const scheme = given.some((url) => url.startsWith('https:')) ? 'https' : 'http';
-    const own = [member, member.internal, member.announced].flatMap((one) => (one?.host ? memberUrl(one, scheme) : []));
+    const own = memberUrls(member, this.given);
     const failures: string[] = [];
     for (const url of new Set([...own, ...given])) {
       const probe = this.probes.get(url) ?? this.probe(url, signal);

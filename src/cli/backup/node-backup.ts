@@ -2,11 +2,11 @@ import { credentialsOf } from '../../client/requests/credentials.ts';
 import { openStream } from '../../client/requests/open-stream.ts';
 import { readableSize } from '../../core/text/readable-size.ts';
 import { BackupReader } from '../../features/backups/backup-reader.ts';
-import { receiveBackup } from '../../features/backups/backup-transfer.ts';
+import { type ReceivedCopy, receiveCopy, sealCopy } from '../../features/backups/backup-transfer.ts';
 import type { FoundBackup } from '../../features/backups/restored-cluster.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import type { Checksum32, StateTable } from '../../storage/devices.ts';
-import { storedIdentity } from '../../storage/folder-format/identity.ts';
+import { type StoreIdentity, storedIdentity } from '../../storage/folder-format/identity.ts';
 import type { ClusterAddress } from '../cluster-address.ts';
 import type { TrackProgress } from '../interruptible.ts';
 import { readableCount } from '../progress.ts';
@@ -22,26 +22,34 @@ export interface Transfer {
   readonly track: TrackProgress;
 }
 
+export interface NodeCopy extends ReceivedCopy {
+  readonly identity: StoreIdentity;
+  /** Their approximate number. */
+  readonly objects: number;
+}
+
 /**
- * Copies the node at the first URL to an empty table, and verifies the copy. Errors: ClientError if the node does not
- * send its data; FatalError if the transfer breaks off.
+ * Copies the node at the first URL to an empty table. Errors: ClientError if the node does not send its data; FatalError
+ * if the transfer breaks off.
  */
-export async function backupNode(
+export async function copyNode(
   address: ClusterAddress,
   state: StateTable,
   { checksum32, signal, track }: Transfer,
-): Promise<NodeBackup> {
+): Promise<NodeCopy> {
   const [url = ''] = address.urls;
   const { body, headers } = await openStream(url, '/v1/backup', signal, credentialsOf(address));
-  const expected = Number(headers.get('quorate-objects') ?? 0);
-  const steps = {
-    received: track('objects received', expected),
-    readBack: track('objects read back', expected),
-  };
-  const metadata = await receiveBackup(chunksOf(url, body, signal), state, checksum32, steps);
+  const objects = Number(headers.get('quorate-objects') ?? 0);
+  const copy = await receiveCopy(chunksOf(url, body, signal), state, checksum32, track('objects received', objects));
   const identity = storedIdentity(BackupReader.ofTable(state, checksum32));
   if (identity === undefined) throw new FatalError(`the backup from ${url} does not say which node it is of`);
-  return { identity, metadata, bytes: state.space().bytes };
+  return { ...copy, identity, objects };
+}
+
+/** As {@link sealCopy}. */
+export async function sealNodeCopy(copy: NodeCopy, { track }: Transfer): Promise<NodeBackup> {
+  const metadata = await sealCopy(copy, track('objects read back', copy.objects));
+  return { identity: copy.identity, metadata, bytes: copy.state.space().bytes };
 }
 
 export async function reportBackup(folder: string, { identity, metadata, bytes }: NodeBackup): Promise<void> {

@@ -1,6 +1,8 @@
 import { join } from 'node:path';
 import { nodesNamed } from '../../core/cluster/processes.ts';
 import { readThrough, restoreBackup } from '../../features/backups/backup-transfer.ts';
+import { isFollowerFolder } from '../../features/backups/folders/follower-folder.ts';
+import type { ReadableBackup } from '../../features/backups/folders/open-backups.ts';
 import { mergeBackups, type RestoreHashes } from '../../features/backups/merged-backups.ts';
 import { restoredCluster } from '../../features/backups/restored-cluster.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
@@ -9,13 +11,11 @@ import { systemRandom } from '../../platform/system/system-random.ts';
 import type { Checksum32 } from '../../storage/devices.ts';
 import { makeStateFolders } from '../../storage/state/state-folders.ts';
 import { EXIT } from '../exit-codes.ts';
-import { isFollowerFolder } from '../follow/follower-folder.ts';
 import type { GivenTime } from '../follow/time-option.ts';
 import { interruptible, type TrackProgress } from '../interruptible.ts';
 import { readableCount } from '../progress.ts';
 import { print, say } from '../terminal.ts';
 import { missingPartitions } from './missing-partitions.ts';
-import type { ReadableBackup } from './open-backups.ts';
 import { restoredTokensNotice } from './restored-tokens.ts';
 import { withBackups } from './with-backups.ts';
 
@@ -30,6 +30,9 @@ export interface RestoreOptions {
 
 const ONE_BACKUP =
   "--data takes one backup, or those of a machine's processes in their order: expected --new-cluster FOLDER for several";
+
+const FOLLOWER_NOTICE = `The cluster expects a continuous backup. Start a follower with a new folder, or run \`quorate backup --unfollow\`.
+`;
 
 /** Creates data folders from backups. Returns the exit code. Errors: FatalError. */
 export async function restore(
@@ -143,7 +146,7 @@ async function restoreCluster(
   await print(`${lines.join('\n')}
 This is a new cluster: nodes and context tokens of the old one are refused. Start ${founder}${next}.${how}
 Clients must not retry writes that they sent to the old cluster: a retry can count as a new write.
-${restoredTokensNotice(state.access, 'restore')}`);
+${state.follower === undefined ? '' : FOLLOWER_NOTICE}${restoredTokensNotice(state.access, 'restore')}`);
 }
 
 function describe({ identity, metadata }: ReadableBackup, folder: string): string {

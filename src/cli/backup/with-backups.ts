@@ -1,12 +1,12 @@
 import type { KeyRange } from '../../core/key-range.ts';
+import { FolderReader, isFollowerFolder } from '../../features/backups/folders/follower-folder.ts';
+import { type OpenBackup, openBackups, type ReadableBackup } from '../../features/backups/folders/open-backups.ts';
+import { Replay } from '../../features/backups/folders/replay.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import type { Checksum32 } from '../../storage/devices.ts';
 import { EXIT } from '../exit-codes.ts';
-import { isFollowerFolder } from '../follow/follower-folder.ts';
-import { Moments } from '../follow/moments.ts';
-import { Replay } from '../follow/replay.ts';
+import { openMoment, readMoments } from '../follow/read-moments.ts';
 import type { GivenTime } from '../follow/time-option.ts';
-import { type OpenBackup, openBackups, type ReadableBackup } from './open-backups.ts';
 
 interface Selection {
   /** The moment of a continuous backup. Default: the present, or else its latest. */
@@ -26,11 +26,11 @@ export async function withBackups<T>(
   if (followed === undefined) return withOrdinary(folders, checksum32, work);
   if (folders.length > 1) throw new FatalError('expected only one folder, that of a continuous backup', EXIT.usage);
   const wantedMs = at?.ms ?? Date.now();
-  const moments = await Moments.read(followed, checksum32, wantedMs);
+  const moments = await readMoments(new FolderReader(followed, checksum32), wantedMs);
   const isLatest = at === undefined && (moments.latestMs ?? 0) < wantedMs;
   const replay = new Replay(moments, checksum32, range);
   try {
-    return await work(await replay.open(isLatest ? undefined : wantedMs));
+    return await work(await openMoment(replay, isLatest ? undefined : wantedMs));
   } finally {
     await replay.close();
   }

@@ -1,9 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import { type FileHandle, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { linesOf } from '../../client/requests/open-stream.ts';
 import { bufferOf } from '../../core/bytes.ts';
 import { FatalError, messageOf } from '../../platform/contracts/errors.ts';
+import { linesOf } from '../../platform/encoding/lines.ts';
 import { EXIT } from '../exit-codes.ts';
 
 const CHUNK_BYTES = 1024 * 1024;

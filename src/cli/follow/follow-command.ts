@@ -1,138 +1,110 @@
-import { existsSync } from 'node:fs';
-import { rm, stat } from 'node:fs/promises';
+import { randomUUID } from 'node:crypto';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import type { ClusterView } from '../../admin/api.ts';
-import { ClientError } from '../../client/client-error.ts';
-import { FatalError, messageOf } from '../../platform/contracts/errors.ts';
+import {
+  type Description,
+  descriptionFor,
+  FOLLOWER_FORMAT,
+  FolderReader,
+  writeDescription,
+} from '../../features/backups/folders/follower-folder.ts';
+import { Moments } from '../../features/backups/folders/moments.ts';
+import { FatalError } from '../../platform/contracts/errors.ts';
 import { loadHashes } from '../../platform/system/hash.ts';
 import { makeFolder } from '../../storage/disk.ts';
 import { lockFolder } from '../../storage/folder-lock.ts';
 import { notWritten } from '../../storage/state/state-folders.ts';
-import { membersWithData } from '../backup/backup-coverage.ts';
-import { type Member, MemberAddresses } from '../backup/member-addresses.ts';
-import { bulkClientOf } from '../data/bulk-client.ts';
 import { EXIT } from '../exit-codes.ts';
 import { onStopSignal } from '../process-signals.ts';
-import { clientOf, type UrlOptions } from '../remote-command.ts';
-import { print, say } from '../terminal.ts';
-import { baseOf, timelineOf } from './chain-files.ts';
-import { chainsIn, claimFolder, describeFolder, nodesIn } from './follower-folder.ts';
-import { type FollowerContext, NodeFollower } from './node-follower.ts';
-import { NodeLink } from './node-link.ts';
+import type { UrlOptions } from '../remote-command.ts';
+import { say } from '../terminal.ts';
+import { FollowedCluster } from './followed-cluster.ts';
+import { Following } from './following.ts';
+import { Lease, LeaseLost } from './lease.ts';
+import { DEFAULT_KEEP_MS, type KeepOptions, keepMsOf } from './retention.ts';
 
-const KEEP_MS = 7 * 86_400_000;
-const MEMBERS_POLL_MS = 2000;
+/** Up to twice this, so that two processes that have started together do not meet again. */
+const RETRY_MS = 400;
 
 /**
- * Keeps a continuous backup of the cluster until a signal ends it. Returns the exit code. Errors: ClientError, if no node
- * responds at first; FatalError, if the folder cannot be used, or a node refuses.
+ * Keeps a continuous backup of the cluster until a signal ends it, and waits while another process does. Returns the exit
+ * code. Errors: ClientError, if no node responds at first; FatalError, if the folder cannot be used.
  */
-export async function follow(folder: string, { url, keep = KEEP_MS }: UrlOptions & { readonly keep?: number }) {
-  const client = await bulkClientOf(url);
-  let cluster = await client.cluster();
-  const ended = new AbortController();
-  const stopListening = onStopSignal(() => ended.abort(STOPPED));
-  const followers = new Followers(ended);
-  let release: (() => Promise<void>) | undefined;
+export async function follow(folder: string, options: UrlOptions & KeepOptions): Promise<number> {
+  const cluster = await FollowedCluster.at(options.url);
+  const stopped = new AbortController();
+  const { signal } = stopped;
+  const stopListening = onStopSignal(() => stopped.abort());
+  const follower = new Follower(new FolderReader(folder, (await loadHashes()).checksum32), cluster, options);
   try {
-    await makeFolder(folder);
-    release = await lockFolder(folder);
-    const { creation = '' } = cluster;
-    const context: FollowerContext = {
-      folder,
-      follower: await claimFolder(folder, creation),
-      keepMs: keep,
-      checksum32: (await loadHashes()).checksum32,
-      addressOf(member, signal) {
-        const latest = cluster.members.find(({ id }) => id === member.id) ?? member;
-        return new MemberAddresses(url, cluster).of(latest, signal);
-      },
-      copying: new Set(),
-    };
-    while (!ended.signal.aborted) {
-      await removeExpiredChains(folder, cluster, Date.now() - keep);
-      await followers.match(membersWithData(cluster.members), context);
-      await setTimeout(MEMBERS_POLL_MS, undefined, { signal: ended.signal }).catch(() => {});
-      // The followers of the nodes report those that do not respond.
-      const latest = await client.cluster({ signal: ended.signal }).catch(() => cluster);
-      if (latest.creation !== cluster.creation)
-        throw new FatalError('another cluster responds now: expected a new folder');
-      cluster = latest;
+    for (;;) {
+      await follower.followWhileAlone(signal);
+      await setTimeout(RETRY_MS * (1 + Math.random()), undefined, { signal });
+      await cluster.refresh(signal);
     }
-    if (ended.signal.reason !== STOPPED) throw ended.signal.reason;
-    return EXIT.ok;
   } catch (error) {
+    if (signal.aborted) return EXIT.ok;
     throw notWritten(folder, error);
   } finally {
-    await followers.stopAll();
-    await release?.();
     stopListening();
   }
 }
 
-const STOPPED = 'stopped';
+class Follower {
+  private readonly newId = randomUUID();
+  private isWaiting = false;
 
-/** One for each member. The failure of one aborts `ended`. */
-class Followers {
-  private readonly running = new Map<string, { readonly stop: AbortController; readonly done: Promise<void> }>();
+  constructor(
+    private readonly reader: FolderReader,
+    private readonly cluster: FollowedCluster,
+    private readonly options: KeepOptions,
+  ) {}
 
-  constructor(private readonly ended: AbortController) {}
-
-  async match(members: readonly Member[], context: FollowerContext): Promise<void> {
-    await this.stop([...this.running.keys()].filter((id) => !members.some((member) => member.id === id)));
-    for (const member of members.filter(({ id }) => !this.running.has(id))) {
-      const stop = new AbortController();
-      const done = new NodeFollower(member, context, stop.signal).run().catch((error) => this.ended.abort(error));
-      this.running.set(member.id, { stop, done });
-    }
-  }
-
-  stopAll(): Promise<void> {
-    return this.stop([...this.running.keys()]);
-  }
-
-  private async stop(ids: readonly string[]): Promise<void> {
-    for (const id of ids) this.running.get(id)?.stop.abort();
-    for (const id of ids) {
-      await this.running.get(id)?.done;
-      this.running.delete(id);
-    }
-  }
-}
-
-/** Keeps a member's latest chain with a base, however old: it may be the only backup of the node. */
-async function removeExpiredChains(folder: string, { members }: ClusterView, beforeMs: number): Promise<void> {
-  for (const node of await nodesIn(folder)) {
-    const chains = await chainsIn(join(folder, node));
-    const isMember = membersWithData(members).some(({ id }) => id === node);
-    const kept = chains.findLastIndex((chain) => existsSync(join(baseOf(chain), 'state')));
-    for (const chain of isMember ? chains.slice(0, Math.max(0, kept)) : chains) {
-      const timeline = await stat(timelineOf(chain)).catch(() => undefined);
-      if ((timeline?.mtimeMs ?? 0) >= beforeMs) continue;
-      // Without it, what a killed follower leaves of the chain covers nothing.
-      await rm(timelineOf(chain), { force: true });
-      await rm(chain, { recursive: true, force: true });
-    }
-  }
-}
-
-/** Tells each member not to expect a follower. Returns the exit code. Errors: ClientError, FatalError. */
-export async function unfollow(folder: string, options: UrlOptions): Promise<number> {
-  const cluster = await clientOf(options).cluster();
-  if (existsSync(folder) && (await describeFolder(folder)).cluster !== cluster.creation)
-    throw new FatalError(`${folder} follows another cluster`, EXIT.usage);
-  const addresses = new MemberAddresses(options.url, cluster);
-  let code: number = EXIT.ok;
-  for (const member of membersWithData(cluster.members)) {
+  /** Returns if another process follows. */
+  async followWhileAlone(signal: AbortSignal): Promise<void> {
+    const { reader, cluster } = this;
+    const { folder, checksum32 } = reader;
+    const description = await this.describe();
+    const lease = new Lease(cluster, description.follower);
+    let unlock: (() => Promise<void>) | undefined;
     try {
-      await new NodeLink(await addresses.of(member, new AbortController().signal)).unfollow();
-      await print(`${member.id} expects no follower\n`);
+      await lease.take();
+      unlock = await lock(folder, lease);
+      // The other process may have created the folder meanwhile.
+      if ((await this.describe()).follower !== description.follower) return;
+      await writeDescription(folder, description);
+      if (this.isWaiting) say('this process follows now');
+      this.isWaiting = false;
+      const context = { folder, keepMs: description.keepMs, checksum32, cluster, lease, copying: new Set<string>() };
+      await new Following(context, reader, description).run(signal);
     } catch (error) {
-      if (!(error instanceof ClientError || error instanceof FatalError)) throw error;
-      say(`${member.id} may still expect a follower: ${messageOf(error)}`);
-      code = EXIT.unreachable;
+      if (!(error instanceof LeaseLost)) throw error;
+      if (!this.isWaiting) say(`waiting to take over: ${error.message}`);
+      this.isWaiting = true;
+    } finally {
+      await unlock?.();
+      await lease.leave();
     }
   }
-  return code;
+
+  /** What the folder is to be. Writes nothing. Errors: FatalError. */
+  private async describe(): Promise<Description & { readonly keepMs: number }> {
+    const { reader, cluster, options } = this;
+    const found = await descriptionFor(reader.folder, cluster.creation);
+    const keepMs = found
+      ? keepMsOf(await Moments.read(reader), cluster.members, options)
+      : (options.keep ?? DEFAULT_KEEP_MS);
+    return { format: FOLLOWER_FORMAT, follower: found?.follower ?? this.newId, cluster: cluster.creation, keepMs };
+  }
+}
+
+/** The lock names the follower for operators. Legacy: beside nodes of release 0.15.0, it also keeps others away. */
+async function lock(folder: string, { isExclusive }: Lease): Promise<() => Promise<void>> {
+  await makeFolder(folder);
+  // A process that hangs still has it.
+  if (isExclusive) await rm(join(folder, 'lock'), { force: true });
+  return lockFolder(folder).catch((error: unknown) =>
+    Promise.reject(error instanceof FatalError ? new LeaseLost(error.message) : error),
+  );
 }

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { type BlockTimes, NodeTime } from './node-time.ts';
+import type { BlockTimes } from '../../features/backups/folders/chain-files.ts';
+import { NodeTime } from './node-time.ts';
 
 const NO_CHANGES = new Uint8Array(0);
 

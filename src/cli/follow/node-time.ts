@@ -3,20 +3,7 @@
  * clock of a node does no harm.
  */
 import type { Block, PollReply } from '../../features/backups/changes/poll.ts';
-
-/** In ms since 1970. A block shows the moments after `fromMs`, up to `toMs`. */
-export interface BlockTimes {
-  readonly fromMs: number;
-  readonly toMs: number;
-  /** From here the times of its changes count. */
-  readonly startMs: number;
-  readonly errorMs: number;
-  /** False if these times are only guesses. */
-  readonly isTimed: boolean;
-  readonly run: string;
-  /** The node's own time at the end. */
-  readonly nodeMs: number;
-}
+import type { BlockTimes } from '../../features/backups/folders/chain-files.ts';
 
 /** The follower's time minus the node's lies between `lowMs` and `highMs`. */
 interface Offset {

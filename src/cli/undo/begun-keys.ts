@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { PRIVATE_FILE } from '../../features/backups/folders/chain-files.ts';
 import { PRIVATE_FOLDER } from '../../storage/disk.ts';
-import { PRIVATE_FILE } from '../follow/chain-files.ts';
 
 /**
  * Marks the keys that take several writes, for as long as those are incomplete. So a repeated undo can tell its own

@@ -2,9 +2,9 @@ import type { ObjectKey } from '../../core/ids.ts';
 import { isInRange, type KeyRange } from '../../core/key-range.ts';
 import { isTombstoneRecord } from '../../core/versions/tombstone.ts';
 import type { BackedUpKeys } from '../../features/backups/backed-up-keys.ts';
+import { blocksOf } from '../../features/backups/folders/chain-files.ts';
+import type { Moments } from '../../features/backups/folders/moments.ts';
 import type { Checksum32 } from '../../storage/devices.ts';
-import { blocksOf } from '../follow/chain-files.ts';
-import type { Moments } from '../follow/moments.ts';
 
 /** Clients count as still writing to a key for this long. */
 export const QUIET_MS = 10_000;
@@ -33,9 +33,9 @@ export async function laterWrites(
   const recentMs = moments.readMs - QUIET_MS;
   const fromMs = Math.min(atMs, recentMs);
   const stretches = moments.after(fromMs);
-  for (const [chain, { bytes }] of new Map(stretches.map((stretch) => [stretch.chain, stretch]))) {
-    for await (const { entry, changes } of blocksOf(chain, checksum32, ({ toMs }) => toMs >= fromMs)) {
-      for (const { ms, change } of changes) {
+  for (const [chain, { end }] of new Map(stretches.map((stretch) => [stretch.chain, stretch]))) {
+    for await (const { entry, read } of blocksOf(chain, checksum32)) {
+      for (const { ms, change } of entry.toMs >= fromMs ? await read() : []) {
         if (!('key' in change) || !isInRange(range, change.key)) continue;
         if (change.kind === 'delete-request' && entry.startMs + ms > atMs) keys.set(change.key, 0);
         if (change.kind === 'delete-request' || change.dots.length === 0) continue;
@@ -44,7 +44,7 @@ export async function laterWrites(
         const isDelete = change.kind === 'object' && (change.object === undefined || isTombstoneRecord(change.object));
         keys.set(change.key, Math.min(keys.get(change.key) ?? Infinity, isDelete ? entry.startMs + ms : 0));
       }
-      if (entry.changesEnd >= bytes) break;
+      if (entry.timelineEnd >= end.timelineEnd) break;
     }
   }
   const isRecentComplete = moments.isCurrentSince(Math.max(atMs, recentMs));

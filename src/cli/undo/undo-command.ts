@@ -4,6 +4,8 @@ import type { QuorateClient } from '../../client/quorate-client.ts';
 import { keyOf } from '../../core/ids.ts';
 import { keyRange } from '../../core/key-range.ts';
 import { BackedUpKeys } from '../../features/backups/backed-up-keys.ts';
+import { describeFolder, FolderReader } from '../../features/backups/folders/follower-folder.ts';
+import { Replay } from '../../features/backups/folders/replay.ts';
 import { latestStateOf } from '../../features/backups/restored-cluster.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import { isoDate } from '../../platform/encoding/date-text.ts';
@@ -12,9 +14,7 @@ import { bulkClientOf } from '../data/bulk-client.ts';
 import { ClusterClock } from '../data/cluster-clock.ts';
 import { KeyErrors } from '../data/key-errors.ts';
 import { EXIT } from '../exit-codes.ts';
-import { describeFolder } from '../follow/follower-folder.ts';
-import { Moments } from '../follow/moments.ts';
-import { Replay } from '../follow/replay.ts';
+import { openMoment, readMoments } from '../follow/read-moments.ts';
 import type { GivenTime } from '../follow/time-option.ts';
 import { countOf } from '../progress.ts';
 import type { UrlOptions } from '../remote-command.ts';
@@ -64,17 +64,17 @@ export async function undo(bucket: string, options: UndoOptions): Promise<number
   const { checksum32 } = await loadHashes();
   const range = keyRange(bucket, { prefix: options.prefix });
   const nowMs = Date.now();
-  const moments = await Moments.read(from, checksum32, nowMs);
+  const moments = await readMoments(new FolderReader(from, checksum32), nowMs);
   const [sinceMs, untilMs] = [moments.require(since.ms).atMs, moments.require(until?.ms ?? nowMs).atMs];
-  if (!moments.isCurrentSince(moments.require().atMs))
+  if (!moments.isCurrent)
     throw new FatalError(
       `${from} does not show what has changed up to now: its follower and the nodes must be running`,
       EXIT.incomplete,
     );
   const replay = new Replay(moments, checksum32, range);
   try {
-    const before = new BackedUpKeys(await replay.open(sinceMs));
-    const after = new BackedUpKeys(await replay.open(untilMs));
+    const before = new BackedUpKeys(await openMoment(replay, sinceMs));
+    const after = new BackedUpKeys(await openMoment(replay, untilMs));
     const states = { since: before.state, until: after.state, latest: latestStateOf(moments.require().copies) };
     const changes: Changes = {
       sinceMs,

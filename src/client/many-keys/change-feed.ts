@@ -1,11 +1,12 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { jitteredBackoffMs } from '../../core/backoff.ts';
+import { linesOf } from '../../platform/encoding/lines.ts';
 import { contextOf } from '../calls/conditions.ts';
 import { ClientError } from '../client-error.ts';
 import { reasonOf } from '../http/reason-of.ts';
 import type { Credentials } from '../requests/credentials.ts';
 import { whenAborted } from '../requests/deadline.ts';
-import { linesOf, openStream } from '../requests/open-stream.ts';
+import { openStream } from '../requests/open-stream.ts';
 import { badResponse, describedProblem, fieldsOf, jsonOf, type NodeResponse } from '../requests/response.ts';
 import { PAUSE_MS } from '../requests/round.ts';
 import { isStarting, LISTENING_MS } from '../requests/transport.ts';

@@ -3,7 +3,6 @@ import { ClientError } from '../client-error.ts';
 import { ConnectionPool } from '../http/connection-pool.ts';
 import { reasonOf } from '../http/reason-of.ts';
 import { StreamedRequest } from '../http/streamed-request.ts';
-import { NEWLINE } from '../many-keys/listing.ts';
 import { HealthProbe } from '../routing/health-probe.ts';
 import type { Credentials } from './credentials.ts';
 import { Deadline } from './deadline.ts';
@@ -109,19 +108,5 @@ async function* bodyOf(
     end();
     // Closes the connection if the reader leaves.
     await chunks.return?.();
-  }
-}
-
-/** Yields only lines that have their end. */
-export async function* linesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
-  let begun: Uint8Array[] = [];
-  for await (const chunk of chunks) {
-    let from = 0;
-    for (let end = chunk.indexOf(NEWLINE); end >= 0; end = chunk.indexOf(NEWLINE, from)) {
-      yield Buffer.concat([...begun, chunk.subarray(from, end)]);
-      begun = [];
-      from = end + 1;
-    }
-    if (from < chunk.length) begun.push(chunk.subarray(from));
   }
 }

@@ -1,3 +1,4 @@
+import { linesOf } from '../../platform/encoding/lines.ts';
 import type { PutOptions, ReadOptions } from '../calls/call-options.ts';
 import { type ClientCalls, type KeyTarget, queryString, type WriteId, writeOnce } from '../calls/client-calls.ts';
 import { keyHeader } from '../calls/key-header.ts';
@@ -7,7 +8,7 @@ import { reasonOf } from '../http/reason-of.ts';
 import type { KeyOrder } from '../key-order/key-order.ts';
 import type { Credentials } from '../requests/credentials.ts';
 import { whenAborted } from '../requests/deadline.ts';
-import { linesOf, openStream } from '../requests/open-stream.ts';
+import { openStream } from '../requests/open-stream.ts';
 import { describedProblem, fieldsOf, jsonOf } from '../requests/response.ts';
 import { isTimeout, NODE_FAILED } from '../requests/round.ts';
 import type { NodeOrder } from '../routing/node-order.ts';

@@ -45,3 +45,10 @@ export function changedAccess(access: ClusterAccess, change: AccessChange): Clus
 function charsOf({ read, write }: AccessRules): number {
   return [...read, ...write].reduce((sum, { bucket, prefix }) => sum + bucket.length + prefix.length, 0);
 }
+
+/** An earlier access, without what has been taken away by the time of a later one. */
+export function withoutRevoked(earlier: ClusterAccess, later: ClusterAccess): ClusterAccess {
+  const valid = new Set(later.tokens.map(({ digest }) => digest));
+  const tokens = earlier.tokens.filter(({ digest }) => valid.has(digest));
+  return { isClosed: earlier.isClosed || later.isClosed, tokens };
+}

@@ -122,6 +122,8 @@ function applyProposal(state: ClusterState, command: Proposal, proposer: Member)
       return done(withStep(state, proposer.number, command));
     case 'access':
       return changeAccess(state, command);
+    case 'follow':
+      return done({ ...state, follower: command.follower });
     case 'announce':
       return announce(state, command, proposer);
     case 'locate':

@@ -34,6 +34,7 @@ export type Command =
   | StepCommand
   | UnreachableCommand
   | AccessCommand
+  | FollowCommand
   | LocateCommand
   | AnnounceCommand;
 
@@ -55,6 +56,13 @@ export interface AccessCommand {
   readonly kind: 'access';
   readonly origin: Origin;
   readonly change: AccessChange;
+}
+
+/** Without `follower`, the cluster expects none any more. */
+export interface FollowCommand {
+  readonly kind: 'follow';
+  readonly origin: Origin;
+  readonly follower?: string;
 }
 
 export interface LocateCommand extends Located {

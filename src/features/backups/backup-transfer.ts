@@ -21,21 +21,35 @@ import type { FoundBackup } from './restored-cluster.ts';
 /** Awaited after each step, with the objects so far. It may report progress, yield, or abort by throwing. */
 export type Step = (objects: number) => Promise<void>;
 
-/** Writes a node's stream to an empty table, verifies it, and only then marks it as a backup. Errors: FatalError. */
-export async function receiveBackup(
+/** A node's data in a table that is not marked as a backup yet. */
+export interface ReceivedCopy {
+  readonly state: StateTable;
+  readonly table: BackupTable;
+  readonly checksum32: Checksum32;
+  readonly metadata: BackupMetadata;
+}
+
+/** Writes a node's stream to an empty table. Errors: FatalError. */
+export async function receiveCopy(
   chunks: AsyncIterable<Uint8Array>,
   state: StateTable,
   checksum32: Checksum32,
-  steps: { readonly received: Step; readonly readBack: Step },
-): Promise<BackupMetadata & BackupTotals> {
+  step: Step,
+): Promise<ReceivedCopy> {
   const table = new BackupTable(state, checksum32);
-  const marks = await received(chunks, table, checksum32, steps.received);
+  const marks = await received(chunks, table, checksum32, step);
+  table.putMeta(marks.filter(({ key }) => key !== BACKUP));
   await table.flush();
-  const { objects, highestGrant } = await readThrough(BackupReader.ofTable(state, checksum32), steps.readBack);
-  const sent = marks.find(({ key }) => key === BACKUP)?.value ?? new Uint8Array(0);
-  const metadata = { ...decodeMetadata(sent), objects, highestGrant };
-  table.putMeta([...marks, { key: BACKUP, value: encodeMetadata(metadata) }]);
-  await table.flush();
+  const metadata = decodeMetadata(marks.find(({ key }) => key === BACKUP)?.value ?? new Uint8Array(0));
+  return { state, table, checksum32, metadata };
+}
+
+/** Verifies the copy, and only then marks it as a backup. Errors: FatalError. */
+export async function sealCopy(copy: ReceivedCopy, step: Step): Promise<BackupMetadata & BackupTotals> {
+  const { objects, highestGrant } = await readThrough(BackupReader.ofTable(copy.state, copy.checksum32), step);
+  const metadata = { ...copy.metadata, objects, highestGrant };
+  copy.table.putMeta([{ key: BACKUP, value: encodeMetadata(metadata) }]);
+  await copy.table.flush();
   return metadata;
 }
 

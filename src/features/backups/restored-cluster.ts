@@ -26,7 +26,7 @@ export interface FoundBackup {
 
 export interface DescribedCopy {
   readonly identity: Pick<StoreIdentity, 'node'>;
-  readonly metadata: BackupMetadata;
+  readonly metadata: Pick<BackupMetadata, 'appliedIndex' | 'state' | 'catchingUp'>;
 }
 
 export interface RestoredCluster {
@@ -67,6 +67,7 @@ const NOWHERE: Addresses = { host: '', http: 0, rpc: 0 };
  *    agree on retirements again once they are in sync.
  * 7. It has `partitions` partitions; by default, as many as before.
  * 8. Its tokens are those of the latest backup, even if they were removed since, unless `withoutTokens`.
+ * 9. It expects a follower if the old cluster did.
  *
  * Errors: FatalError (2), if the backups are not of one cluster, or if the number of partitions is not possible.
  */
@@ -169,6 +170,14 @@ const numberOf = ({ identity, metadata }: DescribedCopy): MemberNumber | undefin
 /** `copies`: at least one. */
 export const latestStateOf = (copies: readonly DescribedCopy[]): ClusterState =>
   copies.reduce((a, b) => (b.metadata.appliedIndex > a.metadata.appliedIndex ? b : a)).metadata.state;
+
+/** Leaves out the nodes that have left the cluster meanwhile, whose backups `restore` refuses. */
+export function ofCurrentMembers<Backup extends DescribedCopy>(backups: readonly Backup[]): readonly Backup[] {
+  return backups.filter((backup) => {
+    const number = numberOf(backup);
+    return number !== undefined && isMember(latestStateOf(backups), backup.identity.node, number);
+  });
+}
 
 /** The backup with the latest state. Errors: FatalError (2), if the backups are not of one cluster. */
 export function latestOf([first, ...others]: readonly FoundBackup[]): FoundBackup {

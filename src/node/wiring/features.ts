@@ -20,7 +20,7 @@ export type Features = ReturnType<typeof createFeatures>;
 /** Builds the features on the core, which imports none of them, and knows only their stored formats. */
 export function createFeatures(
   { config, ports, membership, common, nowMs }: NodeBase,
-  { replicas, versions, hints, hlc }: ReplicaLayer,
+  { replicas, versions, hints, hlc, cutClock }: ReplicaLayer,
   { deps, eventual, ownerQueries }: CoordinatorLayer,
 ) {
   const collections = createCollections(deps, common.pacer);
@@ -55,7 +55,13 @@ export function createFeatures(
 
   const appliedIndex = (): number => membership.raftMetrics?.applied ?? 0;
   const backups = new BackupSource({ ...common, hints, hlc, nowMs, checksum32: ports.checksum32, appliedIndex });
-  const changes = new ChangeSource({ ...common, hlc, random: ports.random, appliedIndex });
+  const changes = new ChangeSource({
+    ...common,
+    hlc,
+    cutClock,
+    appliedIndex,
+    proposeFollower: (follower, timeoutMs) => membership.proposals.expectFollower(follower, timeoutMs),
+  });
   const keys = new KeyService(eventual, linearizable.deps, listing);
   const redis = createRedisSharing(deps);
   return {

@@ -266,7 +266,7 @@ export interface Store {
   watch(partition: Partition, changed: (key: ObjectKey) => void): () => void;
   /**
    * Reports each change as it is made, until the returned function is called. Its bytes are valid only during the call.
-   * An object comes as splices only after it has come whole. One tap at a time.
+   * An object comes as splices only after it has come whole.
    */
   tap(changed: (changes: readonly StoreChange[]) => void): () => void;
 

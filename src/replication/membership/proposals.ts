@@ -99,6 +99,12 @@ export class Proposals {
     return this.propose((origin) => ({ kind: 'access', origin, change }), timeoutMs, 'conflict');
   }
 
+  /** Errors: no-leader. */
+  expectFollower(follower: string | undefined, timeoutMs: number): Promise<void> {
+    const named = follower === undefined ? {} : { follower };
+    return this.propose((origin) => ({ kind: 'follow', origin, ...named }), timeoutMs);
+  }
+
   /** Errors, also of `discard` and `apply`: as putSettings; conflict if the cluster's state forbids it. */
   stage(change: StagedChange, timeoutMs: number): Promise<void> {
     return this.propose((origin) => ({ kind: 'stage', origin, change }), timeoutMs, 'conflict');

@@ -26,7 +26,8 @@ const UNCOMMITTED = 'uncommitted';
 /** In the order of their removal: the marks last. */
 const ENTRIES = [STATE, UNCOMMITTED, INCOMPLETE];
 const SET_ASIDE = ['log.old', 'state.old'];
-const TABLE_FILES = ['state.mdb', 'state.mdb-lock'];
+/** With the changes that a backup saves beside its table until that is complete. */
+const TABLE_FILES = ['state.mdb', 'state.mdb-lock', 'changes', 'timeline'];
 
 /** `discard` gives up one of the folders: it is removed before the others are finished. */
 type Fill<T> = (states: readonly StateTable[], discard: (folder: string) => void) => Promise<T>;
@@ -56,6 +57,9 @@ export async function makeStateFolders<T>(folders: readonly string[], fill: Fill
     for (const folder of created.toReversed()) await rmdir(folder).catch(() => {});
   }
 }
+
+/** Where the table is while it is filled. Other files there must be removed before that ends. */
+export const scratchFolderOf = (folder: string): string => join(folder, INCOMPLETE);
 
 export async function isUnfinished(folder: string): Promise<boolean> {
   const names = await namesIn(folder);

@@ -2,6 +2,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { backupCoverage } from '../../../src/cli/backup/backup-coverage.ts';
 import { backupCluster } from '../../../src/cli/backup/cluster-backup.ts';
 import { freePorts } from '../../../src/testing/free-ports.ts';
 import { quorate } from '../../support/command-line.ts';
@@ -117,7 +118,7 @@ it('reports a node that has joined meanwhile, and leaves out one that has left',
   expect(readdirSync(folder)).toEqual(['n1']);
 });
 
-it('does not vouch for a partition that has moved between its nodes meanwhile', async () => {
+it('vouches for a partition that has moved between its nodes meanwhile only if it has made a cut', async () => {
   const cluster = await clusterOfTest({ nodes: 2, n: 1 });
   await cluster.start();
   const viewOf = async (command: string) =>
@@ -126,7 +127,9 @@ it('does not vouch for a partition that has moved between its nodes meanwhile', 
   const [first] = before.ring.partitions;
   first.owners = cluster.ids.filter((id) => !first.owners.includes(id));
   const address = { urls: [cluster.url('n1')], node: undefined, options: '' };
-  const { problems, summary } = await backupCluster(join(cluster.folder, 'moved'), address, before);
+  const cut = await backupCluster(join(cluster.folder, 'moved'), address, before);
+  expect(cut).toMatchObject({ summary: '2 of 2 nodes, all 256 partitions', problems: [] });
+  const { problems, summary } = backupCoverage(cut.backups, new Map(), before.ring);
   expect(summary).toBe('2 of 2 nodes, 255 of 256 partitions');
   expect(problems).toEqual([expect.stringContaining('1 partition moved during the backup')]);
 });

@@ -4,14 +4,16 @@ import { writeFileSync } from 'node:fs';
 import { join as pathOf } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { afterAll, expect, it, vi } from 'vitest';
+import { afterAll, expect, it } from 'vitest';
 import { piecesOf } from '../../../src/cli/data/dump-from-backup.ts';
-import { Moments } from '../../../src/cli/follow/moments.ts';
-import { Replay } from '../../../src/cli/follow/replay.ts';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
 import { keyRange } from '../../../src/core/key-range.ts';
 import { type BackedUpKey, BackedUpKeys } from '../../../src/features/backups/backed-up-keys.ts';
+import { FolderReader } from '../../../src/features/backups/folders/follower-folder.ts';
+import { Moments } from '../../../src/features/backups/folders/moments.ts';
+import { Replay } from '../../../src/features/backups/folders/replay.ts';
 import { loadHashes } from '../../../src/platform/system/hash.ts';
+import { atOnce } from '../../support/backups.ts';
 import { compiled } from '../../support/child-process.ts';
 import { Follower } from '../support/follower.ts';
 import { change, join, launchNewcomers } from '../support/member-changes.ts';
@@ -117,7 +119,7 @@ async function disturb(client: QuorateClient, fastMain: string): Promise<void> {
     await cluster.start([id]);
     await follower.covers([id], 2);
     // A crash takes the changes since the node's last poll with it, so all others must be covered for that time.
-    await Moments.read(follower.folder, (await loadHashes()).checksum32, Date.now());
+    await Moments.read(new FolderReader(follower.folder, (await loadHashes()).checksum32), Date.now());
   }
   await follower.kill();
   await setTimeout(1500);
@@ -133,14 +135,11 @@ async function disturb(client: QuorateClient, fastMain: string): Promise<void> {
 
 async function takeSnapshots(): Promise<void> {
   const { checksum32 } = await loadHashes();
-  const moments = await Moments.read(follower.folder, checksum32, span.toMs);
-  const stderr = vi.spyOn(process.stderr, 'write').mockImplementation(() => true);
+  const moments = await Moments.read(new FolderReader(follower.folder, checksum32), span.toMs);
   let replay = new Replay(moments, checksum32);
   for (let index = 0; index < MOMENTS; index++) {
     const atMs = Math.round(span.fromMs + (index * (span.toMs - span.fromMs)) / MOMENTS);
-    stderr.mockClear();
-    const backups = await replay.open(atMs);
-    const errorMs = Number(/to within (\d+) ms/.exec(stderr.mock.calls.join())?.[1]);
+    const { backups, errorMs } = await replay.open(atMs, () => atOnce);
     const keys = new BackedUpKeys(backups);
     const all = new Map(
       ['plain', 'last', 'exact'].flatMap((bucket) =>
@@ -157,7 +156,7 @@ async function takeSnapshots(): Promise<void> {
     await replay.close();
     replay = new Replay(moments, checksum32);
   }
-  stderr.mockRestore();
+  await replay.close();
 }
 
 afterAll(() => cluster.remove());

@@ -1,6 +1,8 @@
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import type { Program } from '../../support/child-process.ts';
+import { quorate } from '../../support/command-line.ts';
+import { eventually } from '../../support/eventually.ts';
 import type { RealCluster } from './real-cluster.ts';
 
 /** `quorate backup --follow`, in a process of its own. */
@@ -21,8 +23,28 @@ export class Follower {
   }
 
   start(...options: readonly string[]): this {
-    this.running = this.cluster.run(['backup', this.folder, '--follow', '--url', this.cluster.url('n1'), ...options]);
+    return this.startWith(undefined, ...options);
+  }
+
+  /** `main`: another program than that of the cluster's nodes. */
+  startWith(main: string | undefined, ...options: readonly string[]): this {
+    const address = options.includes('--config') ? [] : ['--url', this.cluster.url('n1')];
+    this.running = this.cluster.run(['backup', this.folder, '--follow', ...address, ...options], main);
     return this;
+  }
+
+  /** Another process with the same folder. */
+  twin(): Follower {
+    return new Follower(this.cluster, basename(this.folder));
+  }
+
+  /** Waits until the folder has the moment. */
+  hasCovered(time: string): Promise<unknown> {
+    const isCovered = async (): Promise<boolean> => {
+      const spans = (await quorate(['backup', this.folder, '--moments'])).stdout.toString();
+      return (spans.trim().split(' ').at(-1) ?? '') >= time;
+    };
+    return eventually(isCovered, { withinMs: 60_000 });
   }
 
   /** Waits until this process has taken `bases` first bases of each node. */
@@ -35,6 +57,15 @@ export class Follower {
     this.program.child.kill(signal);
     return (await this.cluster.end(this.program)).code;
   }
+}
+
+/** The metric of each node, in seconds. */
+export function lagsOf(cluster: RealCluster, ids: readonly string[] = cluster.ids): Promise<number[]> {
+  const lagOf = async (id: string): Promise<number> => {
+    const text = await (await fetch(`${cluster.url(id)}/metrics`)).text();
+    return Number(/^quorate_follower_lag_seconds\S* (\S+)$/m.exec(text)?.[1]);
+  };
+  return Promise.all(ids.map(lagOf));
 }
 
 /** Far more than the error of a moment on loopback. */

@@ -129,11 +129,11 @@ it('a member that has yet to start is waited for, and one that was given up unti
 
 it('a node misses the follower of its backup, until it is told that there is none', async () => {
   const { api, changes } = cluster.node('n2');
-  const poll = (after?: string) => cluster.settle(changes.poll({ follower: 'f', after, isCovered: true }));
-  await poll((await poll((await poll()).beginsAt)).blocks.at(-1)?.position);
-  await cluster.pass(61_000);
-  expect((await judged('the continuous backup does not cover n2', 'n2'))?.action).toContain('--follow');
-  await cluster.settle(changes.unfollow());
+  await cluster.settle(changes.poll({ follower: 'f', process: 'p', isProbe: true, ageMs: 0 }));
+  await cluster.pass(59_000);
+  const problem = await judged('n2 knows of no recent moment that can be restored from the continuous backup', 'n2');
+  expect(problem?.action).toContain('`quorate backup --unfollow`');
+  await cluster.settle(changes.unfollow(undefined, 2000));
   expect(api.health().status).toBe('ok');
 });
 

@@ -6,11 +6,10 @@ import { logIndex, memberNumber, type ObjectKey, objectKey, type Partition, part
 import { BackupReader } from '../../../src/features/backups/backup-reader.ts';
 import { endOf, framesIn } from '../../../src/features/backups/backup-stream.ts';
 import { BackupTable, BackupVerifier } from '../../../src/features/backups/backup-table.ts';
-import { receiveBackup } from '../../../src/features/backups/backup-transfer.ts';
 import type { StoredObject } from '../../../src/platform/contracts/ports.ts';
 import { loadHashes } from '../../../src/platform/system/hash.ts';
 import { EVERYTHING, parseStateKey } from '../../../src/storage/state/state-format.ts';
-import { atOnce, backupOf } from '../../support/backups.ts';
+import { backupOf, receiveBackup } from '../../support/backups.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
 import { MemoryStateTable } from '../../support/memory-devices.ts';
 import { errorOf, put } from '../../support/requests.ts';
@@ -108,8 +107,7 @@ describe('a copy of a store that is written to', () => {
     await changeAll();
     const { checksum32 } = await loadHashes();
     const { frames } = cluster.node('n1').backups.begin();
-    const steps = { received: changeAll, readBack: atOnce };
-    const metadata = await cluster.settle(receiveBackup(frames, new MemoryStateTable(), checksum32, steps));
+    const metadata = await cluster.settle(receiveBackup(frames, new MemoryStateTable(), checksum32, changeAll));
     expect(metadata.objects).toBe(keys.length);
   });
 });
@@ -130,8 +128,7 @@ describe('a node that sends a copy', () => {
     const { frames } = cluster.node('n1').backups.begin();
     cluster.node('n1').drain();
     const { checksum32 } = await loadHashes();
-    const steps = { received: atOnce, readBack: atOnce };
-    const received = cluster.settle(receiveBackup(frames, new MemoryStateTable(), checksum32, steps));
+    const received = cluster.settle(receiveBackup(frames, new MemoryStateTable(), checksum32));
     await expect(received).rejects.toThrow('the node aborted the backup: the node is stopping');
   });
 

@@ -6,11 +6,11 @@ import { buffer } from 'node:stream/consumers';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { objectKey, partition } from '../../../src/core/ids.ts';
 import { BackupReader } from '../../../src/features/backups/backup-reader.ts';
-import { foundBackup, receiveBackup } from '../../../src/features/backups/backup-transfer.ts';
+import { foundBackup } from '../../../src/features/backups/backup-transfer.ts';
 import { PageAudit } from '../../../src/features/backups/page-audit.ts';
 import { loadHashes } from '../../../src/platform/system/hash.ts';
 import { messageKind } from '../../simulator/trace.ts';
-import { atOnce, backupOf, restoreFolders, type TakenBackup } from '../../support/backups.ts';
+import { backupOf, receiveBackup, restoreFolders, type TakenBackup } from '../../support/backups.ts';
 import { CannedServer } from '../../support/canned-server.ts';
 import { quorate } from '../../support/command-line.ts';
 import { InProcessCluster } from '../../support/in-process-cluster.ts';
@@ -55,7 +55,7 @@ async function backupWhile(id: string, between: () => Promise<unknown>): Promise
     }
   }
   const state = new MemoryStateTable();
-  await receiveBackup(paced(), state, checksum32, { received: atOnce, readBack: atOnce });
+  await receiveBackup(paced(), state, checksum32);
   const found = foundBackup(BackupReader.ofTable(state, checksum32));
   if (found === undefined) throw new Error('the copy is no backup');
   return { state, ...found };

@@ -48,7 +48,7 @@ const PROBLEMS: readonly (readonly [string, number, Series])[] = [
   ['QuorateDiskLosesData', 2, { quorate_record_losses_total: '3 3 4' }],
   ['QuorateDiskLosesData', 2, { quorate_content_mismatches_total: '3 3 4' }],
   ['QuorateDiskLosesData', 2, { quorate_record_losses_total: '_ _ 1', process_start_time_seconds: '_ _ 100' }],
-  ['QuorateFollowerStopped', 6, { quorate_follower_lag_seconds: '0+60x9' }],
+  ['QuorateFollowerStopped', 1, { quorate_follower_lag_seconds: '0+60x9' }],
   ['QuorateClockSkewed', 6, { quorate_clock_lead_seconds: '0.5 0.6x9' }],
   ['QuorateClockSkewed', 6, { quorate_clock_lead_seconds: '-0.5 -0.6x9' }],
   ['QuorateExpiryDelayed', 1, { quorate_expiry_delay_seconds: '5 6' }],

@@ -53,7 +53,7 @@ export const ROUTES: Readonly<Record<string, Coverage>> = {
     notDrawn: 'it gives up the writes of an owner that never returns; simulated ones return or are replaced',
   },
   pollChanges: 'feature: backups',
-  unfollow: { notDrawn: 'it only removes the record by which a node misses its follower' },
+  unfollow: { notDrawn: 'it is the command `follow` without a follower, and only ends a warning' },
   beginDrain: DRAIN,
   cancelDrain: DRAIN,
 };

@@ -1,31 +1,43 @@
 import { ByteWriter } from '../../../core/bytes.ts';
+import { NO_TIMESTAMP } from '../../../core/causality/timestamp.ts';
 import type { Clock } from '../../../platform/contracts/ports.ts';
-import { type Change, writeChange, writeTime } from './change-format.ts';
+import type { CutClock } from '../../../replication/replica/cut-clock.ts';
+import { type Change, writeChange, writeTime, writeTimestamp } from './change-format.ts';
 import type { Block } from './poll.ts';
 
 const BLOCK_BYTES = 1 << 20;
 /** What a block costs beside its changes. */
 const BLOCK_OVERHEAD_BYTES = 500;
 
-const bytesOf = ({ changes, metadata }: Block): number =>
-  BLOCK_OVERHEAD_BYTES + changes.length + (metadata?.length ?? 0);
+const bytesOf = ({ changes, metadata, metadataChange }: Block): number =>
+  BLOCK_OVERHEAD_BYTES + changes.length + ((metadata ?? metadataChange)?.length ?? 0);
 
-/** The changes that the follower has not saved yet, with their times. */
+export interface BacklogDeps {
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly cutClock: Pick<CutClock, 'next'>;
+  readonly run: () => string;
+  readonly newPosition: () => string;
+}
+
+export type BlockMetadata = Pick<Block, 'metadata' | 'metadataChange'>;
+
+/** The changes that a backup has not saved yet, with their times. */
 export class Backlog {
   private closedBytes: number;
   private readonly open = new ByteWriter();
   private fromMs: number;
-  private stampedMs = 0;
-  private metadata: Uint8Array | undefined;
+  /** Of the latest change in the open block. */
+  private latest = { ms: 0, timestamp: NO_TIMESTAMP };
+  private metadata: BlockMetadata = {};
 
-  /** `saved`: the position before the first of `blocks`. */
+  /** `saved`: the position before the first of `blocks`. `isStamped`: whether the open block gets timestamps. */
   constructor(
-    private readonly clock: Pick<Clock, 'monotonicMs'>,
-    private readonly names: { readonly run: string; readonly newPosition: () => string },
+    private readonly deps: BacklogDeps,
     public saved: string,
+    public isStamped: boolean,
     readonly blocks: Block[] = [],
   ) {
-    this.fromMs = clock.monotonicMs();
+    this.fromMs = deps.clock.monotonicMs();
     this.closedBytes = blocks.reduce((sum, block) => sum + bytesOf(block), 0);
   }
 
@@ -33,29 +45,34 @@ export class Backlog {
     return this.closedBytes + this.open.length;
   }
 
-  get hasOpenChanges(): boolean {
-    return this.open.length > 0;
-  }
-
-  /** All get the same time, so that no moment lies between them. */
+  /** All get the same time and timestamp, so that no moment lies between them. */
   add(changes: readonly Change[]): void {
-    if (this.open.length >= BLOCK_BYTES) this.cut();
-    const ms = Math.round(this.clock.monotonicMs() - this.fromMs);
-    if (ms !== this.stampedMs) writeTime(this.open, ms);
-    this.stampedMs = ms;
-    for (const change of changes) writeChange(this.open, change);
+    const { open, deps } = this;
+    if (open.length >= BLOCK_BYTES) this.closeBlock();
+    const { latest } = this;
+    const ms = Math.round(deps.clock.monotonicMs() - this.fromMs);
+    if (ms !== latest.ms) writeTime(open, ms);
+    latest.ms = ms;
+    if (this.isStamped) {
+      const timestamp = deps.cutClock.next();
+      writeTimestamp(open, timestamp, latest.timestamp);
+      latest.timestamp = timestamp;
+    }
+    for (const change of changes) writeChange(open, change);
   }
 
-  /** Closes the open block. `metadata` is for the next one. */
-  cut(metadata?: Uint8Array): void {
-    const { run, newPosition } = this.names;
-    const times = { fromMs: this.fromMs, toMs: this.clock.monotonicMs() };
-    const contents = { changes: this.open.copy(), ...(this.metadata && { metadata: this.metadata }) };
-    const block = { position: newPosition(), run, ...times, ...contents };
+  /** The arguments are for the next block. */
+  closeBlock(metadata: BlockMetadata = {}, isStamped = this.isStamped): void {
+    const { clock, cutClock, run, newPosition } = this.deps;
+    const times = { fromMs: this.fromMs, toMs: clock.monotonicMs() };
+    const contents = { changes: this.open.copy(), ...this.metadata };
+    const end = this.isStamped && { timestamp: cutClock.next() };
+    const block = { position: newPosition(), run: run(), ...times, ...contents, ...end };
     this.blocks.push(block);
     this.closedBytes += bytesOf(block);
     this.open.reset();
-    [this.fromMs, this.stampedMs, this.metadata] = [times.toMs, 0, metadata];
+    this.latest = { ms: 0, timestamp: NO_TIMESTAMP };
+    [this.fromMs, this.metadata, this.isStamped] = [times.toMs, metadata, isStamped];
   }
 
   /** Forgets the blocks up to the position. False if it is unknown. */

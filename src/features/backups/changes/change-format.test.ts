@@ -2,8 +2,9 @@ import { expect, it } from 'vitest';
 import { ByteWriter } from '../../../core/bytes.ts';
 import { actorOf } from '../../../core/causality/dot.ts';
 import { dotSetOf } from '../../../core/causality/dot-set.ts';
+import { NO_TIMESTAMP, type Timestamp } from '../../../core/causality/timestamp.ts';
 import { logIndex, memberNumber, objectKey, partition } from '../../../core/ids.ts';
-import { type Change, readChanges, writeChange, writeTime } from './change-format.ts';
+import { type Change, readChanges, writeChange, writeTime, writeTimestamp } from './change-format.ts';
 
 const dots = [{ actor: actorOf(memberNumber(1), logIndex(2)), counter: 3 }];
 const place = { partition: partition(7), key: objectKey('b', 'k'), dots };
@@ -26,5 +27,17 @@ it('reads and writes the stored form of each change', () => {
   writeTime(out, 300);
   for (const change of CHANGES) writeChange(out, change);
   expect(Buffer.from(out.view()).toString('hex')).toBe(STORED);
-  expect(readChanges(Buffer.from(STORED, 'hex'))).toEqual(CHANGES.map((change) => ({ ms: 300, change })));
+  expect(readChanges(Buffer.from(STORED, 'hex'))).toEqual(CHANGES.map((change) => ({ ms: 300, timestamp: 0, change })));
+});
+
+it('reads and writes the stored form of timestamps', () => {
+  const out = new ByteWriter();
+  const change: Change = { kind: 'meta', changes: [{ key: 'm', value: undefined }] };
+  const [first, second] = [300 as Timestamp, 301 as Timestamp];
+  writeTimestamp(out, first, NO_TIMESTAMP);
+  writeChange(out, change);
+  writeTimestamp(out, second, first);
+  writeChange(out, change);
+  expect(Buffer.from(out.view()).toString('hex')).toBe('09ac0205016d090105016d');
+  expect(readChanges(out.copy())).toEqual([300, 301].map((timestamp) => ({ ms: 0, timestamp, change })));
 });

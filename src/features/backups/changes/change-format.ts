@@ -1,5 +1,5 @@
 /**
- * The format in which a node's changes are sent to the follower, and kept in its folder. It is stored data, so it does
+ * The format in which a node's changes are sent to a backup, and kept in a follower's folder. It is stored data, so it does
  * not follow the format of the log.
  *
  *     changes = record*
@@ -12,10 +12,12 @@
  *             | 6 | partition | dot set                 the clock grew
  *             | 7 | partition | dot set                 it became another one
  *             | 8 | key                                 a client has asked to delete a linearizable key
+ *             | 9 | step                                the timestamp of the next records, less that of the ones before
  */
 import { ByteReader, type ByteWriter, DecodeError, readList } from '../../../core/bytes.ts';
 import { readDot, writeDot } from '../../../core/causality/dot.ts';
 import { readDotSet, writeDotSet } from '../../../core/causality/dot-set.ts';
+import { NO_TIMESTAMP, type Timestamp } from '../../../core/causality/timestamp.ts';
 import { decodedObjectKey, type ObjectKey, partition as partitionAt } from '../../../core/ids.ts';
 import type { StoreChange } from '../../../platform/contracts/store-change.ts';
 
@@ -29,6 +31,7 @@ const KIND = {
   clock: 6,
   newClock: 7,
   deleteRequest: 8,
+  timestamp: 9,
 } as const;
 
 /** The delete of a missing key changes no store in a linearizable bucket. But `undo` must not bring that key back. */
@@ -42,11 +45,18 @@ export type Change = StoreChange | DeleteRequest;
 export interface TimedChange {
   /** Since the start of its block. */
   readonly ms: number;
+  /** By the {@link CutClock}. 0 in a block without timestamps. */
+  readonly timestamp: Timestamp;
   readonly change: Change;
 }
 
 export function writeTime(out: ByteWriter, ms: number): void {
   out.u8(KIND.time).varint(ms);
+}
+
+/** `before`: the previous one in the block. */
+export function writeTimestamp(out: ByteWriter, timestamp: Timestamp, before: Timestamp): void {
+  out.u8(KIND.timestamp).varint(timestamp - before);
 }
 
 export function writeChange(out: ByteWriter, change: Change): void {
@@ -70,10 +80,11 @@ export function writeChange(out: ByteWriter, change: Change): void {
 export function readChanges(bytes: Uint8Array): readonly TimedChange[] {
   const source = new ByteReader(bytes);
   const changes: TimedChange[] = [];
-  for (let ms = 0; source.remaining > 0; ) {
+  for (let ms = 0, timestamp = NO_TIMESTAMP; source.remaining > 0; ) {
     const kind = source.u8();
     if (kind === KIND.time) ms = source.varint();
-    else changes.push({ ms, change: readChange(source, kind) });
+    else if (kind === KIND.timestamp) timestamp = (timestamp + source.varint()) as Timestamp;
+    else changes.push({ ms, timestamp, change: readChange(source, kind) });
   }
   return changes;
 }

@@ -1,60 +1,49 @@
 import { bufferOf } from '../../../core/bytes.ts';
 import { consistencyOf } from '../../../core/cluster/bucket-properties.ts';
-import type { ClusterState } from '../../../core/cluster/cluster-state.ts';
-import { objectKey, type Partition, partition as partitionAt } from '../../../core/ids.ts';
+import { objectKey } from '../../../core/ids.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
-import type { Random } from '../../../platform/contracts/ports.ts';
-import { pack } from '../../../platform/encoding/message-pack.ts';
-import { CATCH_UP } from '../../../replication/membership/joining/catch-up.ts';
-import { DELTAS, HINTS } from '../../../replication/replica/hints/hint-format.ts';
-import { lastStampRecord } from '../../../replication/replica/hybrid-clock.ts';
-import { IDENTITY } from '../../../storage/folder-format/identity.ts';
+import type { Random, Timer } from '../../../platform/contracts/ports.ts';
+import type { CutClock } from '../../../replication/replica/cut-clock.ts';
 import type { BackupDeps } from '../backup-source.ts';
-import { encodeMetadata } from '../backup-stream.ts';
 import { Backlog } from './backlog.ts';
-import type { Change } from './change-format.ts';
+import { type ExpectationDeps, ExpectedFollower } from './expected-follower.ts';
+import { FollowerLease } from './follower-lease.ts';
 import { removeHandover, saveHandover, storedHandover } from './handover.ts';
-import type { Poll, PollReply } from './poll.ts';
+import { FIRST_WITH_CUTS, type Poll, type PollReply } from './poll.ts';
+import { Recording, type RecordingDeps } from './recording.ts';
 
-type ChangeDeps = Omit<BackupDeps, 'hints' | 'pacer' | 'nowMs' | 'checksum32'> & { readonly random: Random };
-
-/** Beyond this, the node stops recording. Writes never wait for the follower. */
-const BACKLOG_BYTES_MAX = 64 << 20;
-const REPLY_BYTES = 8 << 20;
-/** After this silence of the follower, one with another folder may take its place. */
-const TAKEOVER_MS = 10_000;
-/** Exists while the node expects a follower, so that it misses one after a restart too. */
-const FOLLOWED = 'followed';
-
-interface Recording {
-  readonly follower: string;
-  readonly backlog: Backlog;
-  untap: () => void;
-  /** What the latest metadata in the backlog says. */
-  noted: { readonly state: ClusterState; readonly catchingUp: readonly Partition[] } | undefined;
+interface ChangeDeps extends RecordingDeps, ExpectationDeps, Pick<BackupDeps, 'servingState'> {
+  readonly cutClock: CutClock;
+  readonly random: Random;
 }
 
-/** The other meta records include the metadata log, and so the cluster's secret. */
-const isBackedUp = (key: string): boolean => key.startsWith(HINTS) || key.startsWith(DELTAS) || key === IDENTITY;
+type Contents = Pick<PollReply, 'blocks' | 'hasMore' | 'beginsAt'>;
 
-/** Records the store's changes for `quorate backup --follow`, from its first poll until it falls too far behind. */
+const NO_BLOCKS: Contents = { blocks: [], hasMore: false };
+/** Each may hold a whole backlog. */
+const TEMPORARY_MAX = 4;
+/** A temporary recording ends after this silence of its command. */
+const SILENCE_MS = 30_000;
+
+/** Serves the polls of backups: records the store's changes for the follower, and for each running `quorate backup`. */
 export class ChangeSource {
-  private recording: Recording | undefined;
+  private followed: { readonly follower: string; readonly recording: Recording } | undefined;
+  private readonly temporary = new Map<string, { readonly recording: Recording; expiry?: Timer }>();
+  private readonly lease: FollowerLease;
+  private readonly expected: ExpectedFollower;
   private run: string | undefined;
   private positions = 0;
-  private polledMs: number;
-  /** When the follower last saved a block for which it has a base. Undefined if none is expected. */
-  private coveredMs: number | undefined;
 
   /** Nothing may have changed the store since it was opened. */
   constructor(private readonly deps: ChangeDeps) {
-    const { store, clock } = deps;
-    this.polledMs = clock.monotonicMs();
-    store.visitMeta(FOLLOWED, () => {
-      this.coveredMs = this.polledMs;
-    });
-    const handover = storedHandover(store);
-    if (handover !== undefined) this.record(handover.follower, this.newBacklog(handover.saved, handover.blocks));
+    this.lease = new FollowerLease(deps.clock);
+    this.expected = new ExpectedFollower(deps);
+    const handover = storedHandover(deps.store);
+    if (handover === undefined) return;
+    const { follower, saved, isStamped, timestamp, blocks } = handover;
+    deps.cutClock.observe(timestamp);
+    this.lease.reserveFor(follower);
+    this.follow(follower, this.newBacklog(saved, isStamped, blocks));
   }
 
   /** Call it once the store is known to be this node's. */
@@ -64,138 +53,136 @@ export class ChangeSource {
 
   /** Call it after the last change of the store. */
   stop(): void {
-    const { recording } = this;
-    if (recording === undefined) return;
-    this.endRecording();
-    const { follower, backlog } = recording;
-    backlog.cut();
-    saveHandover(this.deps.store, { follower, saved: backlog.saved, blocks: backlog.blocks });
+    for (const id of this.temporary.keys()) this.endTemporary(id);
+    const { followed, deps } = this;
+    if (followed === undefined) return;
+    this.endFollowing();
+    const { backlog } = followed.recording;
+    backlog.closeBlock();
+    const { saved, isStamped, blocks } = backlog;
+    saveHandover(deps.store, { follower: followed.follower, saved, isStamped, timestamp: deps.cutClock.last, blocks });
   }
 
-  /** For how long the follower has saved nothing of use. 0 if none is expected. */
+  /** The age of the newest moment that can be restored from the follower's folder. 0 if no follower is expected. */
   get lagMs(): number {
-    return this.coveredMs === undefined ? 0 : this.deps.clock.monotonicMs() - this.coveredMs;
+    return this.expected.lagMs;
   }
 
-  /** Errors: conflict, not-ready, storage-failed. */
+  /** Errors: conflict, not-ready, not-supported, overloaded, storage-failed. */
   async poll(poll: Poll): Promise<PollReply> {
     const { store, clock } = this.deps;
     const arrivedMs = clock.monotonicMs();
-    if (this.recording && this.recording.follower !== poll.follower && arrivedMs < this.polledMs + TAKEOVER_MS)
-      throw new StoreError('conflict', 'this node has a follower with another folder', { retryable: false });
-    const contents = poll.isProbe ? { blocks: [], hasMore: false } : this.contentsFor(poll);
+    const contents = poll.isTemporary ? this.pollTemporary(poll) : this.pollAsFollower(poll);
     // Writes that a power cut could still take back must not be in a backup.
     if (contents.blocks.length > 0) await store.durable(store.lastSequence, 'flush');
     return { ...contents, run: this.runId, arrivedMs, repliedMs: clock.monotonicMs() };
   }
 
-  /** Stops recording, and expects no follower any more. */
-  async unfollow(): Promise<void> {
-    const { store } = this.deps;
-    this.endRecording();
-    this.coveredMs = undefined;
-    await store.durable(store.applyMeta([{ key: FOLLOWED, value: undefined }]), 'flush');
+  /**
+   * Stops recording, and expects no follower any more; with `follower`, only if it is that one. Errors: conflict,
+   * no-leader, storage-failed.
+   */
+  async unfollow(follower: string | undefined, timeoutMs: number): Promise<void> {
+    const known = this.expected.id ?? this.followed?.follower ?? follower;
+    if (follower !== undefined && follower !== known)
+      throw new StoreError('conflict', 'the continuous backup of this cluster is in another folder', {
+        retryable: false,
+      });
+    await this.expected.end(timeoutMs);
+    this.endFollowing();
   }
 
   /** See `DeleteRequest`. */
   noteDelete(bucket: string, key: string): void {
-    const { recording } = this;
-    const state = recording && this.deps.currentView()?.state;
-    if (recording === undefined || state === undefined || consistencyOf(state, bucket) === 'eventual') return;
-    this.take(recording.backlog, [{ kind: 'delete-request', key: objectKey(bucket, key) }]);
+    const state = this.followed && this.deps.currentView()?.state;
+    if (state === undefined || consistencyOf(state, bucket) === 'eventual') return;
+    this.followed?.recording.take([{ kind: 'delete-request', key: objectKey(bucket, key) }]);
   }
 
   viewChanged(): void {
-    this.noteMetadata();
+    this.expected.viewChanged();
+    this.followed?.recording.viewChanged();
+    for (const { recording } of this.temporary.values()) recording.viewChanged();
   }
 
-  private contentsFor({ follower, after, isCovered, beginsChain }: Poll) {
-    const { recording, deps } = this;
-    this.polledMs = deps.clock.monotonicMs();
+  private pollAsFollower(poll: Poll): Contents {
+    const { follower, process, intent, after, beginsChain } = poll;
+    this.lease.take(poll);
+    if (intent !== undefined) return NO_BLOCKS;
+    if (process !== undefined) this.expected.onReport(follower, poll.ageMs);
+    if (poll.isProbe) return NO_BLOCKS;
+    const recording = this.followed?.follower === follower ? this.followed.recording : undefined;
+    const isStamped = process !== undefined && this.deps.hasFormat(FIRST_WITH_CUTS);
     const isProgress = after !== recording?.backlog.saved;
-    if (recording?.follower !== follower || after === undefined || !recording.backlog.release(after))
-      return { blocks: [], hasMore: false, beginsAt: this.beginRecording(follower) };
-    const { backlog } = recording;
-    if (isCovered && isProgress) {
-      if (this.coveredMs === undefined) deps.store.applyMeta([{ key: FOLLOWED, value: pack(true) }]);
-      this.coveredMs = this.polledMs;
+    // Legacy: a follower of release 0.15.0 cannot read blocks with timestamps.
+    const isUnreadable = process === undefined && recording?.backlog.isStamped;
+    if (after === undefined || isUnreadable || !recording?.backlog.release(after)) {
+      const backlog = this.firstBacklog(isStamped);
+      this.follow(follower, backlog).viewChanged();
+      return { ...NO_BLOCKS, beginsAt: backlog.saved };
     }
-    if (backlog.hasOpenChanges) backlog.add([{ kind: 'meta', changes: [lastStampRecord(deps.hlc.last)] }]);
-    if (beginsChain) {
-      recording.untap();
-      this.record(follower, backlog);
+    // Legacy: a follower of release 0.15.0 only tells that it has appended a block.
+    if (process === undefined && poll.isCovered && isProgress) this.expected.onReport(follower, 0);
+    return recording.fetch({ beginsChain, isStamped });
+  }
+
+  private pollTemporary({ follower: id, intent, after }: Poll): Contents {
+    if (intent === 'leave') {
+      this.endTemporary(id);
+      return NO_BLOCKS;
     }
-    if (!this.noteMetadata()) backlog.cut();
-    const blocks = backlog.first(REPLY_BYTES);
-    return { blocks, hasMore: blocks.length < backlog.blocks.length };
+    const begun = after === undefined ? this.beginTemporary(id) : undefined;
+    const running = this.temporary.get(id);
+    if (running === undefined || (after !== undefined && !running.recording.backlog.release(after)))
+      throw new StoreError('conflict', 'this node has restarted, or its writes have outpaced the backup', {
+        retryable: false,
+      });
+    running.expiry?.cancel();
+    running.expiry = this.deps.clock.after(SILENCE_MS, () => this.endTemporary(id));
+    return begun === undefined ? running.recording.fetch({ isStamped: true }) : { ...NO_BLOCKS, beginsAt: begun };
   }
 
   /** Returns the first position. */
-  private beginRecording(follower: string): string {
+  private beginTemporary(id: string): string {
+    if (!this.deps.hasFormat(FIRST_WITH_CUTS))
+      throw new StoreError('not-supported', 'a cut needs all members to have started with release 0.16.0');
+    this.endTemporary(id);
+    if (this.temporary.size === TEMPORARY_MAX)
+      throw new StoreError('overloaded', `this node records for ${TEMPORARY_MAX} backups already`);
+    const recording = new Recording(this.deps, this.firstBacklog(true), () => this.endTemporary(id));
+    this.temporary.set(id, { recording });
+    recording.viewChanged();
+    return recording.backlog.saved;
+  }
+
+  private endTemporary(id: string): void {
+    const running = this.temporary.get(id);
+    running?.recording.end();
+    running?.expiry?.cancel();
+    this.temporary.delete(id);
+  }
+
+  private follow(follower: string, backlog: Backlog): Recording {
+    this.endFollowing();
+    this.followed = { follower, recording: new Recording(this.deps, backlog, () => this.endFollowing()) };
+    return this.followed.recording;
+  }
+
+  private endFollowing(): void {
+    this.followed?.recording.end();
+    this.followed = undefined;
+  }
+
+  private firstBacklog(isStamped: boolean): Backlog {
     // Until then the folder may be an old copy, which does not know that it must catch up.
     if (this.deps.servingState.actor === undefined) throw new StoreError('not-ready', 'the node is starting');
-    this.endRecording();
-    const backlog = this.newBacklog(this.newPosition(), []);
-    this.record(follower, backlog);
-    this.noteMetadata();
-    return backlog.saved;
+    return this.newBacklog(this.newPosition(), isStamped);
   }
 
-  /** A new tap begins with whole objects, and new metadata follow. */
-  private record(follower: string, backlog: Backlog): void {
-    const untap = this.deps.store.tap((changes) => this.take(backlog, changes));
-    this.recording = { follower, backlog, untap, noted: undefined };
-  }
-
-  private endRecording(): void {
-    this.recording?.untap();
-    this.recording = undefined;
-  }
-
-  private take(backlog: Backlog, changes: readonly Change[]): void {
-    const [first] = changes;
-    if (first?.kind !== 'meta') backlog.add(changes);
-    else {
-      const kept = first.changes.filter(({ key }) => isBackedUp(key));
-      if (kept.length > 0) backlog.add([{ kind: 'meta', changes: kept }]);
-      // That a partition has caught up can wait for the next poll, but not that it has lost data.
-      if (first.changes.some(({ key }) => key === CATCH_UP) && this.hasUnnotedLoss()) this.noteMetadata();
-    }
-    if (backlog.bytes <= BACKLOG_BYTES_MAX) return;
-    this.deps.logger.warn({}, 'the follower of the backup has fallen behind: it needs a new base of this node');
-    this.endRecording();
-  }
-
-  private hasUnnotedLoss(): boolean {
-    const noted = this.recording?.noted;
-    if (noted === undefined) return false;
-    const known = new Set(noted.catchingUp);
-    return this.catchingUpIn(noted.state).some((partition) => !known.has(partition));
-  }
-
-  /** Begins a block with new metadata, and returns true, if they have changed. */
-  private noteMetadata(): boolean {
-    const { recording, deps } = this;
-    const state = deps.currentView()?.state;
-    if (recording === undefined || state === undefined) return false;
-    const catchingUp = this.catchingUpIn(state);
-    if (recording.noted?.state === state && recording.noted.catchingUp.join() === catchingUp.join()) return false;
-    recording.noted = { state, catchingUp };
-    const copiedIn = { hints: state.epoch, partitions: state.ownership.map(() => state.epoch) };
-    const appliedIndex = deps.appliedIndex();
-    recording.backlog.cut(encodeMetadata({ takenMs: 0, appliedIndex, state, copiedIn, gaps: [], catchingUp }));
-    return true;
-  }
-
-  private catchingUpIn({ ownership }: ClusterState): readonly Partition[] {
-    const { catchUp } = this.deps;
-    return catchUp.isDone
-      ? []
-      : ownership.map((_, index) => partitionAt(index)).filter((one) => catchUp.isPending(one));
-  }
-
-  private newBacklog(saved: string, blocks: Backlog['blocks']): Backlog {
-    return new Backlog(this.deps.clock, { run: this.runId, newPosition: () => this.newPosition() }, saved, blocks);
+  private newBacklog(saved: string, isStamped: boolean, blocks?: Backlog['blocks']): Backlog {
+    const { clock, cutClock } = this.deps;
+    const deps = { clock, cutClock, run: () => this.runId, newPosition: () => this.newPosition() };
+    return new Backlog(deps, saved, isStamped, blocks);
   }
 
   private newPosition(): string {

@@ -3,19 +3,31 @@
  * no gap, and does not wait for the follower.
  */
 import { z } from 'zod';
+import { NO_TIMESTAMP, type Timestamp } from '../../../core/causality/timestamp.ts';
 import type { Store } from '../../../platform/contracts/ports.ts';
 import { pack, unpack } from '../../../platform/encoding/message-pack.ts';
-import { BLOCK, type Block } from './poll.ts';
+import { BLOCK, type Block, TIMESTAMP } from './poll.ts';
 
 export interface Handover {
   readonly follower: string;
   readonly saved: string;
+  readonly isStamped: boolean;
+  /** The {@link CutClock}, which must not go back within a recording. */
+  readonly timestamp: Timestamp;
   readonly blocks: Block[];
 }
 
 const RECORDS = 'handover/';
 const HEAD = `${RECORDS}head`;
-const PACKED_HEAD = z.object({ follower: z.string(), saved: z.string(), count: z.int(), sequence: z.number() });
+/** Legacy: release 0.15.0 omits the fields that have defaults. */
+const PACKED_HEAD = z.object({
+  follower: z.string(),
+  saved: z.string(),
+  isStamped: z.boolean().default(false),
+  timestamp: TIMESTAMP.default(NO_TIMESTAMP),
+  count: z.int(),
+  sequence: z.number(),
+});
 
 /** It must be the last change of the store. Does nothing if the disk is full. Errors: storage-failed. */
 export function saveHandover(store: Store, { blocks, ...head }: Handover): void {

@@ -33,6 +33,7 @@ const commands: readonly Command[] = [
     origin: { member: nodeId('n1'), start: 'b', sequence: 4 },
     announcement: { announced: { host: 'a', http: 2 }, sharedPort: 1 },
   },
+  { kind: 'follow', origin: { member: nodeId('n1'), start: 'b', sequence: 3 }, follower: 'f' },
   { kind: 'locate', origin: { member: nodeId('n1'), start: 'b', sequence: 5 }, machine: 'a' },
   { kind: 'locate', origin: { member: nodeId('n1'), start: 'b', sequence: 6 } },
 ];

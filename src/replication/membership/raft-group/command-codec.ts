@@ -144,6 +144,7 @@ const command = z.discriminatedUnion('kind', [
   }),
   z.strictObject({ kind: z.literal('unreachable'), members: z.array(member) }),
   z.strictObject({ kind: z.literal('access'), origin, change: accessChange }),
+  z.strictObject({ kind: z.literal('follow'), origin, follower: text.exactOptional() }),
   z.strictObject({ kind: z.literal('locate'), origin, machine }),
   z.strictObject({
     kind: z.literal('announce'),
@@ -158,7 +159,7 @@ const command = z.discriminatedUnion('kind', [
 export const COMMAND_KINDS: readonly Command['kind'][] = command.options.map(({ shape }) => shape.kind.value);
 
 /** The commands that the previous release cannot read, each with the first protocol version that has it. */
-export const NEW_COMMANDS: Readonly<Partial<Record<Command['kind'], number>>> = {};
+export const NEW_COMMANDS: Readonly<Partial<Record<Command['kind'], number>>> = { follow: 27 };
 
 /**
  * The first protocol version whose nodes can read the command; 0 if the previous release reads it too. It is proposed

@@ -23,6 +23,8 @@ const READY_QUERY = z.object({
 
 const TOP_QUERY = z.object({ bucket: parameter((text) => (isBucket(text) ? text : undefined), BUCKET_NAME.expected) });
 
+const UNFOLLOW_QUERY = z.object({ follower: parameter((text) => text, 'the id of the folder; default: any') });
+
 /** Rejects a command whose client may have stopped waiting for it. Errors: `not-ready`. */
 const inTime = createMiddleware<Environment>((c, next) => {
   timeLeft(c);
@@ -86,8 +88,8 @@ export const nodeRoutes = new Hono<Environment>()
     const reply = await changesOf(c.env.http).poll(c.req.valid('json'));
     return c.body(new Uint8Array(pack(reply)), 200, { 'Content-Type': DEFAULT_CONTENT_TYPE });
   })
-  .delete('/v1/backup/changes', allow('admin'), accept(), oneNode, async (c) => {
-    await changesOf(c.env.http).unfollow();
+  .delete('/v1/backup/changes', allow('admin'), accept({ query: UNFOLLOW_QUERY }), oneNode, async (c) => {
+    await changesOf(c.env.http).unfollow(c.req.valid('query').follower, timeLeft(c));
     return c.body(null, 204);
   });
 

@@ -7,6 +7,7 @@ import type { Machine } from '../../world/machine.ts';
 import { LABEL } from '../../world/world.ts';
 import type { Workload } from '../workload.ts';
 import type { BackupRound } from './backup-plan.ts';
+import { Causes } from './causes.ts';
 import { Follower } from './follower.ts';
 import { type BackupSet, RestoreDrill } from './restore-drill.ts';
 import { type NodeBackup, takeBackup } from './take-backup.ts';
@@ -46,8 +47,9 @@ export class Backups implements Workload {
     const { simulation, rounds } = this;
     if (rounds.length > 0) this.journal = journalOf(simulation, 'told');
     for (const round of rounds) simulation.later(round.atMs, () => this.advance(round, new Map()));
+    const causes = new Causes(simulation);
     if (simulation.plan.isFollowed)
-      for (const machine of simulation.machines) new Follower(simulation, machine).keepPolling();
+      for (const machine of simulation.machines) new Follower(simulation, machine, causes).keepPolling();
   }
 
   async finish(): Promise<void> {

@@ -1,11 +1,15 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { ClusterState } from '../../../../src/core/cluster/cluster-state.ts';
 import type { ObjectKey, Partition } from '../../../../src/core/ids.ts';
 import { type Change, readChanges } from '../../../../src/features/backups/changes/change-format.ts';
+import { MetadataHistory } from '../../../../src/features/backups/changes/metadata-history.ts';
 import { StoreError } from '../../../../src/platform/contracts/errors.ts';
 import type { Store } from '../../../../src/platform/contracts/ports.ts';
 import { spliced } from '../../../../src/storage/splices.ts';
 import type { Simulation } from '../../simulation.ts';
 import type { Machine } from '../../world/machine.ts';
 import { LABEL } from '../../world/world.ts';
+import type { Causes } from './causes.ts';
 
 const POLL_MS = 300;
 const NONE = new Uint8Array(0);
@@ -19,10 +23,12 @@ interface Copy {
 
 /**
  * Polls one node as `quorate backup --follow` does, through its stops, crashes and lost folders. While the node says that
- * it goes on from the last position, its changes must lead to the objects that it has.
+ * it goes on from the last position, its changes must lead to the objects and the buckets that it has, and its timestamps
+ * must make cuts.
  */
 export class Follower {
   private readonly copies = new Map<ObjectKey, Copy>();
+  private history = new MetadataHistory();
   private after: string | undefined;
   /** The life of the node that has yet to reply. */
   private askedLife: number | undefined;
@@ -30,6 +36,7 @@ export class Follower {
   constructor(
     private readonly simulation: Simulation,
     private readonly machine: Machine,
+    private readonly causes: Causes,
   ) {}
 
   keepPolling(): void {
@@ -46,20 +53,40 @@ export class Follower {
     if (node === undefined || store === undefined) return;
     try {
       const stored = this.objectsIn(store);
-      const { blocks, beginsAt, hasMore } = await node.changes.poll({
-        follower: 'f',
-        after: this.after,
-        isCovered: true,
-      });
+      const state = node.membership.view?.state;
+      const poll = { follower: 'f', process: 'p', after: this.after, ageMs: 0 };
+      const { blocks, beginsAt, hasMore } = await node.changes.poll(poll);
       this.after = beginsAt ?? blocks.at(-1)?.position;
-      if (beginsAt !== undefined) return this.copies.clear();
-      for (const block of blocks) for (const { change } of readChanges(block.changes)) this.take(change);
-      if (!hasMore) this.compare(stored);
+      if (beginsAt !== undefined) return this.beginAnew();
+      for (const { changes, metadata, metadataChange } of blocks) {
+        if (metadata !== undefined) this.history.takeWhole(metadata);
+        if (metadataChange !== undefined) this.history.takeChange(metadataChange);
+        for (const timed of readChanges(changes)) {
+          this.take(timed.change);
+          this.causes.note(this.machine, node.membership.servingState.actor, timed);
+        }
+      }
+      if (hasMore) return;
+      this.compare(stored);
+      if (state !== undefined) this.compareBuckets(state);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
     } finally {
       this.askedLife = undefined;
     }
+  }
+
+  private beginAnew(): void {
+    this.copies.clear();
+    this.history = new MetadataHistory();
+    this.causes.forget(this.machine);
+  }
+
+  /** The poll has begun a block with this state, unless the last one had it already. */
+  private compareBuckets({ epoch, buckets }: ClusterState): void {
+    const known = this.history.whole?.state;
+    if (known?.epoch === epoch && !isDeepStrictEqual(known.buckets, buckets))
+      this.simulation.violated('backups', `the follower of ${this.machine.id} has other buckets in epoch ${epoch}`);
   }
 
   private objectsIn(store: Store): ReadonlyMap<ObjectKey, Uint8Array> {

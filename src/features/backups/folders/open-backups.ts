@@ -1,16 +1,15 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { BackupReader, damagedBackup, named } from '../../features/backups/backup-reader.ts';
-import { foundBackup } from '../../features/backups/backup-transfer.ts';
-import type { FoundBackup } from '../../features/backups/restored-cluster.ts';
-import { FatalError } from '../../platform/contracts/errors.ts';
-import type { Checksum32 } from '../../storage/devices.ts';
-import { namesIn } from '../../storage/disk.ts';
-import { storedIdentity } from '../../storage/folder-format/identity.ts';
-import { hasLoggedChanges } from '../../storage/log/file-log-device.ts';
-import { StateFileReader } from '../../storage/state/pages/state-file-reader.ts';
-import { isUnfinished, requireFinished } from '../../storage/state/state-folders.ts';
-import { EXIT } from '../exit-codes.ts';
+import { FatalError } from '../../../platform/contracts/errors.ts';
+import type { Checksum32 } from '../../../storage/devices.ts';
+import { namesIn } from '../../../storage/disk.ts';
+import { storedIdentity } from '../../../storage/folder-format/identity.ts';
+import { hasLoggedChanges } from '../../../storage/log/file-log-device.ts';
+import { StateFileReader } from '../../../storage/state/pages/state-file-reader.ts';
+import { isUnfinished, requireFinished } from '../../../storage/state/state-folders.ts';
+import { BackupReader, damagedBackup, named } from '../backup-reader.ts';
+import { foundBackup } from '../backup-transfer.ts';
+import type { FoundBackup } from '../restored-cluster.ts';
 
 export interface ReadableBackup extends FoundBackup {
   readonly source: BackupReader;
@@ -41,7 +40,7 @@ const hasState = (folder: string): boolean => existsSync(stateFileOf(folder));
 const blame = (folder: string) => (error: unknown) => Promise.reject(named(nameOf(folder), error));
 
 const rejection = (folder: string, reason: string): FatalError =>
-  new FatalError(`${folder} is ${reason}: expected a folder that \`quorate backup\` created`, EXIT.usage);
+  new FatalError(`${folder} is ${reason}: expected a folder that \`quorate backup\` created`, 2);
 
 /** A folder may hold the backups of machines, and each of those the backups of its processes. */
 const DEPTH_MAX = 2;
@@ -88,7 +87,7 @@ function ofThisRelease<T>(folder: string, read: () => T): T {
   try {
     return read();
   } catch (error) {
-    if (!(error instanceof FatalError) || error.exitCode !== EXIT.usage) throw error;
-    throw new FatalError(`${folder}: ${error.message}`, EXIT.usage, { cause: error });
+    if (!(error instanceof FatalError) || error.exitCode !== 2) throw error;
+    throw new FatalError(`${folder}: ${error.message}`, 2, { cause: error });
   }
 }

@@ -1,15 +1,13 @@
-import { union } from '../../core/causality/dot-set.ts';
-import { mergeHinted } from '../../core/causality/hinted-writes.ts';
-import type { Partition } from '../../core/ids.ts';
-import { isInRange, type KeyRange } from '../../core/key-range.ts';
-import { ownerKeyOf } from '../../core/pages/page-keys.ts';
-import { type BackupReader, damagedBackup } from '../../features/backups/backup-reader.ts';
-import { BackupTable } from '../../features/backups/backup-table.ts';
-import type { MetaChange, StoreChange } from '../../platform/contracts/store-change.ts';
-import { DELTAS, decodeHint, encodeHint, parseDeltaKey } from '../../replication/replica/hints/hint-format.ts';
-import { CausalClocks } from '../../storage/causal-clocks.ts';
-import type { Checksum32, StateTable } from '../../storage/devices.ts';
-import { spliced } from '../../storage/splices.ts';
+import { union } from '../../../core/causality/dot-set.ts';
+import { mergeHinted } from '../../../core/causality/hinted-writes.ts';
+import type { Partition } from '../../../core/ids.ts';
+import { isInRange, type KeyRange } from '../../../core/key-range.ts';
+import { ownerKeyOf } from '../../../core/pages/page-keys.ts';
+import type { MetaChange, StoreChange } from '../../../platform/contracts/store-change.ts';
+import { DELTAS, decodeHint, encodeHint, parseDeltaKey } from '../../../replication/replica/hints/hint-format.ts';
+import { CausalClocks } from '../../../storage/causal-clocks.ts';
+import type { Checksum32, StateTable } from '../../../storage/devices.ts';
+import { spliced } from '../../../storage/splices.ts';
 import {
   ALL_CLOCKS,
   CHECKSUM_BYTES,
@@ -20,32 +18,43 @@ import {
   objectStateKey,
   readClock,
   withChecksum,
-} from '../../storage/state/state-format.ts';
+} from '../../../storage/state/state-format.ts';
+import { BackupReader, damagedBackup } from '../backup-reader.ts';
+import { BackupTable } from '../backup-table.ts';
+import type { ReceivedCopy } from '../backup-transfer.ts';
 import { REMOVED } from './layered-entries.ts';
 
 /** Changes wait in memory up to this size, so that they reach the table sorted, and a busy key only once. */
 const PENDING_BYTES_MAX = 32 << 20;
 const ENTRY_BYTES = 150;
 
-/** Writes what some changes make of a backup to a table of its own, for `layered`. */
+/** Writes what some changes make of a backup to a table. */
 export class ReplayLayer {
   /** By the keys of the table, as Latin-1. */
   private readonly pending = new Map<string, Uint8Array>();
   private pendingBytes = 0;
   private readonly clocks = new CausalClocks();
   private readonly changedClocks = new Set<Partition>();
-  private readonly table: BackupTable;
 
-  /** With `range`, the objects of other keys stay as they are in `lower`. */
-  constructor(
-    private readonly state: StateTable,
+  /** `removed`: the value that stands for a removed entry. */
+  private constructor(
+    private readonly target: Pick<ReceivedCopy, 'state' | 'table' | 'checksum32'>,
     private readonly lower: BackupReader,
-    private readonly checksum32: Checksum32,
-    private readonly range: KeyRange | undefined,
+    private readonly removed: Uint8Array | undefined,
+    private readonly range?: KeyRange,
   ) {
-    this.table = new BackupTable(state, checksum32);
     for (const entry of lower.range(ALL_CLOCKS))
       this.clocks.set(keyPartition(entry.key), readClock(lower.checkedValue(entry)));
+  }
+
+  /** Writes to an empty table, for `layered`. With `range`, the objects of other keys stay as they are in `lower`. */
+  static over(lower: BackupReader, state: StateTable, checksum32: Checksum32, range?: KeyRange): ReplayLayer {
+    return new ReplayLayer({ state, table: new BackupTable(state, checksum32), checksum32 }, lower, REMOVED, range);
+  }
+
+  /** Changes the copy itself. */
+  static into(copy: ReceivedCopy): ReplayLayer {
+    return new ReplayLayer(copy, BackupReader.ofTable(copy.state, copy.checksum32), undefined);
   }
 
   /** Errors: FatalError, if the change does not fit the earlier ones. */
@@ -97,16 +106,18 @@ export class ReplayLayer {
   private valueOf(key: Buffer): Uint8Array | undefined {
     const value =
       this.pending.get(key.toString('latin1')) ??
-      this.state.get(key)?.subarray(0, -CHECKSUM_BYTES) ??
+      this.target.state.get(key)?.subarray(0, -CHECKSUM_BYTES) ??
       this.lower.get(key);
     return value?.length === 0 ? undefined : value;
   }
 
   private async flush(): Promise<void> {
-    const { pending, table } = this;
+    const { pending } = this;
+    const { table, checksum32 } = this.target;
     for (const name of [...pending.keys()].sort()) {
       const key = Buffer.from(name, 'latin1');
-      table.putStored(key, withChecksum(key, pending.get(name) ?? REMOVED, this.checksum32));
+      const value = pending.get(name) === REMOVED ? this.removed : pending.get(name);
+      table.putStored(key, value && withChecksum(key, value, checksum32));
       if (table.isFull) await table.flush();
     }
     await table.flush();

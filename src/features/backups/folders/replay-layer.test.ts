@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest';
-import { MemoryStateTable } from '../../../test/support/memory-devices.ts';
-import { actorOf } from '../../core/causality/dot.ts';
-import { dotSetOf } from '../../core/causality/dot-set.ts';
-import { hintedWrites } from '../../core/causality/hinted-writes.ts';
-import { logIndex, memberNumber, objectKey, partition } from '../../core/ids.ts';
-import { BackupReader } from '../../features/backups/backup-reader.ts';
-import { BackupTable } from '../../features/backups/backup-table.ts';
-import { loadHashes } from '../../platform/system/hash.ts';
-import { decodeHint, deltaKey, encodeHint, hintKey } from '../../replication/replica/hints/hint-format.ts';
+import { MemoryStateTable } from '../../../../test/support/memory-devices.ts';
+import { actorOf } from '../../../core/causality/dot.ts';
+import { dotSetOf } from '../../../core/causality/dot-set.ts';
+import { hintedWrites } from '../../../core/causality/hinted-writes.ts';
+import { logIndex, memberNumber, objectKey, partition } from '../../../core/ids.ts';
+import { loadHashes } from '../../../platform/system/hash.ts';
+import { decodeHint, deltaKey, encodeHint, hintKey } from '../../../replication/replica/hints/hint-format.ts';
+import { BackupReader } from '../backup-reader.ts';
+import { BackupTable } from '../backup-table.ts';
 import { layered } from './layered-entries.ts';
 import { ReplayLayer } from './replay-layer.ts';
 
@@ -28,7 +28,7 @@ it('merges the deltas of a hint into the record of the base, and hides a hint th
   table.putMeta([kept, delivered].map((key) => ({ key, value: hintOf(1) })));
   await table.flush();
   const lower = BackupReader.ofTable(base, checksum32);
-  const layer = new ReplayLayer(upper, lower, checksum32, undefined);
+  const layer = ReplayLayer.over(lower, upper, checksum32);
   layer.take({ kind: 'meta', changes: [kept, delivered].map((key) => ({ key: deltaKey(key, 1), value: hintOf(2) })) });
   layer.take({ kind: 'meta', changes: [delivered, deltaKey(delivered, 1)].map((key) => ({ key, value: undefined })) });
   await layer.finish();

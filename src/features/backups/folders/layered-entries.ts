@@ -1,5 +1,5 @@
-import type { StoredEntries } from '../../features/backups/backup-reader.ts';
-import { CHECKSUM_BYTES, isBefore } from '../../storage/state/state-format.ts';
+import { CHECKSUM_BYTES, isBefore } from '../../../storage/state/state-format.ts';
+import type { StoredEntries } from '../backup-reader.ts';
 
 /** Stands for a removed entry in the upper layer. No stored value is empty. */
 export const REMOVED = new Uint8Array(0);
