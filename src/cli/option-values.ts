@@ -50,6 +50,15 @@ export const encoding = expecting('an encoding such as utf-8, windows-1252 or sh
   }
 });
 
+/** For an option that may be repeated. */
+export const another = (text: string, earlier: readonly string[] = []): readonly string[] => [...earlier, text];
+
+/** For an option that a user may take for repeatable. Commander would drop all but its last value. */
+export function onlyOne(text: string, earlier: string | undefined): string {
+  if (earlier !== undefined) throw new InvalidArgumentError('Expected this option only once.');
+  return text;
+}
+
 export function metaEntry(
   text: string,
   earlier: Readonly<Record<string, string>> = {},

@@ -15,8 +15,8 @@ import { addCatchUp } from './catch-up-command.ts';
 import { addClusterCommands, addDataCommands } from './data/client-commands.ts';
 import { addCrdtCommands } from './data/crdt-commands.ts';
 import type { ExitWith } from './exit-codes.ts';
-import { AT_HELP, time } from './follow/time-option.ts';
-import { count, durationMs } from './option-values.ts';
+import { AT_HELP, readTimeOptions } from './follow/time-option.ts';
+import { another, count, durationMs, onlyOne } from './option-values.ts';
 import { remote } from './remote-command.ts';
 import type { InitOptions } from './start/init-command.ts';
 import type { StartOptions } from './start/start-command.ts';
@@ -140,7 +140,8 @@ function addBackup(program: Command, exitWith: ExitWith): void {
     .argument('<backup...>', 'folders that `quorate backup` created')
     .option('--data <folder>', 'restore one node, into this data folder')
     .option('--new-cluster <folder>', 'restore a whole cluster, with the data folders of all nodes in this folder')
-    .option('--at <time>', AT_HELP, time)
+    .option('--at <time>', AT_HELP)
+    .hook('preAction', readTimeOptions)
     .option('--partitions <count>', 'with --new-cluster: give it more partitions than it had', count)
     .option('--accept-loss', 'with --new-cluster: restore even if some partitions are complete in no backup')
     .option('--without-tokens', 'with --new-cluster: remove all tokens, including any revoked since the backup')
@@ -150,17 +151,19 @@ function addBackup(program: Command, exitWith: ExitWith): void {
       ),
     );
   remote(program, 'undo', 'plan how to revert the changes between two times; with --yes, do it')
-    .argument('<bucket>')
-    .requiredOption('--from <folder>', 'the folder of `quorate backup --follow`')
-    .requiredOption('--since <time>', 'the moment to go back to, such as 2030-05-01T12:00:00Z or 10m (ago)', time)
-    .option('--until <time>', 'keys that have changed after this are left alone; default: now', time)
-    .option('--prefix <prefix>', 'only keys with this prefix')
-    .option('--except <file>', 'leave alone the keys that begin with any line of this file')
-    .option('--list', 'list the keys')
-    .option('--yes', 'write; needs --since and --until as the plan prints them')
+    .argument('<bucket...>')
+    .requiredOption('--from <folder>', 'the folder of `quorate backup --follow`', onlyOne)
+    .requiredOption('--since <time>', 'the moment to go back to, such as 2030-05-01T12:00:00Z or 10m (ago)')
+    .option('--until <time>', 'keys that have changed after this are left alone; default: now')
+    .hook('preAction', readTimeOptions)
+    .option('--prefix <prefix>', 'only keys with this prefix, in each bucket; repeatable', another)
+    .option('--except <file>', 'leave alone the keys that begin with any line of this file; repeatable', another)
+    .option('--list', 'list each key, what becomes of it, and the beginnings of its present and its old value')
+    .option('--json', 'print that list and the totals as one JSON document per line, and all text to stderr')
+    .option('--yes', 'write; needs --since and --until as the plan prints them. Exit with 6 or 9 if a key is left')
     .action(
-      exitWith(async (bucket: string, options: UndoOptions) =>
-        (await import('./undo/undo-command.ts')).undo(bucket, options),
+      exitWith(async (buckets: readonly string[], options: UndoOptions) =>
+        (await import('./undo/undo-command.ts')).undo(buckets, options),
       ),
     );
 }

@@ -25,6 +25,14 @@ export function keyRange(bucket: string, { prefix = '', start = '', end }: KeyBo
   };
 }
 
+/** The keys that have any of the prefixes, as ranges in order that do not overlap. */
+export function prefixRanges(bucket: string, prefixes: readonly string[]): readonly KeyRange[] {
+  return [...new Set(prefixes)]
+    .filter((prefix) => !prefixes.some((other) => other !== prefix && prefix.startsWith(other)))
+    .map((prefix) => keyRange(bucket, { prefix }))
+    .sort((a, b) => compareKeys(a.from, b.from));
+}
+
 /** Undefined if the range may have keys of several buckets. */
 export function bucketOfRange({ from, to }: KeyRange): string | undefined {
   const bucket = from.includes('\0') ? bucketOf(from) : undefined;

@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import type { TokenRights, TokensView } from '../../admin/api.ts';
 import { EXIT, type ExitWith } from '../exit-codes.ts';
+import { another } from '../option-values.ts';
 import { clientOf, remote, show, type UrlOptions } from '../remote-command.ts';
 import { say, table } from '../terminal.ts';
 
@@ -21,8 +22,6 @@ export function addToken(program: Command, exitWith: ExitWith): void {
     .action(exitWith(async (options: UrlOptions) => show(await clientOf(options).tokens(), options.json, describe)));
   remote(token, 'remove', 'revoke a token on all nodes immediately').argument('<name>').action(exitWith(remove));
 }
-
-const another = (text: string, earlier: readonly string[] = []): readonly string[] => [...earlier, text];
 
 async function add(name: string, { json, read, write, metrics, admin, ...options }: AddOptions): Promise<number> {
   const added = await clientOf(options).addToken(name, { read, write, metrics, admin });

@@ -28,7 +28,7 @@ export async function withBackups<T>(
   const wantedMs = at?.ms ?? Date.now();
   const moments = await readMoments(new FolderReader(followed, checksum32), wantedMs);
   const isLatest = at === undefined && (moments.latestMs ?? 0) < wantedMs;
-  const replay = new Replay(moments, checksum32, range);
+  const replay = new Replay(moments, checksum32, range && [range]);
   try {
     return await work(await openMoment(replay, isLatest ? undefined : wantedMs));
   } finally {

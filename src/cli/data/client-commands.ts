@@ -7,9 +7,9 @@ import type { QuorateClient } from '../../client/quorate-client.ts';
 import type { ReadResult, WriteResult } from '../../client/values/results.ts';
 import { stringifyExact } from '../../core/text/exact-json.ts';
 import { EXIT, type ExitWith } from '../exit-codes.ts';
-import { AT_HELP, time } from '../follow/time-option.ts';
+import { AT_HELP, readTimeOptions } from '../follow/time-option.ts';
 import type { LoadOptions } from '../load/load-command.ts';
-import { count, encoding, levelFrom, metaEntry, timeoutMs, trueOrFalse, ttl } from '../option-values.ts';
+import { count, encoding, levelFrom, metaEntry, onlyOne, timeoutMs, trueOrFalse, ttl } from '../option-values.ts';
 import { clientOf, remote, show, type UrlOptions } from '../remote-command.ts';
 import { print, say, table } from '../terminal.ts';
 import { deletePrefix } from './delete-prefix.ts';
@@ -70,6 +70,7 @@ export function addDataCommands(program: Command, exitWith: ExitWith): void {
     .option(
       '--prefix <prefix>',
       'instead of KEY: count the keys with this prefix, ask for confirmation, and delete them',
+      onlyOne,
     )
     .option('--yes', 'with --prefix: do not ask for confirmation')
     .action(
@@ -86,7 +87,7 @@ export function addDataCommands(program: Command, exitWith: ExitWith): void {
     );
   remote(program, 'list', 'print the sorted keys of a bucket, one per line')
     .argument('<bucket>')
-    .option('--prefix <prefix>', 'only keys with this prefix')
+    .option('--prefix <prefix>', 'only keys with this prefix', onlyOne)
     .option('--start <key>', 'only keys from this one on')
     .option('--end <key>', 'only keys below this one')
     .option('--reverse', 'print the highest key first')
@@ -99,7 +100,7 @@ export function addDataCommands(program: Command, exitWith: ExitWith): void {
     unless: 'from',
   })
     .argument('<bucket>')
-    .option('--prefix <prefix>', 'only keys with this prefix')
+    .option('--prefix <prefix>', 'only keys with this prefix', onlyOne)
     .addOption(
       new Option('--from <folder>', 'read a backup of the whole cluster, which need not run').conflicts([
         'url',
@@ -107,13 +108,14 @@ export function addDataCommands(program: Command, exitWith: ExitWith): void {
         'config',
       ]),
     )
-    .option('--at <time>', AT_HELP, time)
+    .option('--at <time>', AT_HELP)
+    .hook('preAction', readTimeOptions)
     .option('--csv', 'export a table for spreadsheets, with the fields of JSON objects as columns')
     .option('--output <file>', 'create or replace this file once the dump is complete')
     .action(exitWith((bucket: string, options: DumpOptions) => dump(bucket, options)));
   remote(program, 'changes', 'print the changes of a bucket, one JSON document per line, until Ctrl-C')
     .argument('<bucket>')
-    .option('--prefix <prefix>', 'only keys with this prefix')
+    .option('--prefix <prefix>', 'only keys with this prefix', onlyOne)
     .option('--since <place>', 'now, beginning (all existing keys first), or a cursor printed earlier', 'now')
     .option('--keys-only', 'omit the values')
     .action(exitWith(changes));

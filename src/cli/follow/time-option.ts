@@ -1,5 +1,5 @@
+import type { Command } from 'commander';
 import { parseDurationMs } from '../../platform/config/units.ts';
-import { expecting } from '../option-values.ts';
 
 export interface GivenTime {
   readonly ms: number;
@@ -9,17 +9,25 @@ export interface GivenTime {
 export const AT_HELP =
   'the moment of a continuous backup, such as 2030-05-01T12:00:00Z or 10m (ago); default: the latest';
 
-const ISO_TIME = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:?\d\d)$/;
+const EXPECTED = 'Expected a time with its zone, such as 2030-05-01T12:00:00Z, or how long ago, such as 10m.';
 
-export const time = expecting(
-  'a time with its zone, such as 2030-05-01T12:00:00Z, or how long ago, such as 10m',
-  (text): GivenTime | undefined => {
-    const agoMs = parseDurationMs(text);
-    if (agoMs !== undefined) return agoMs <= Date.now() ? { ms: Date.now() - agoMs, isAbsolute: false } : undefined;
-    const [, day] = ISO_TIME.exec(text) ?? [];
-    const ms = Date.parse(text.replace(' ', 'T'));
-    // `Date` takes 30 February for a day of March.
-    const isValid = day !== undefined && !Number.isNaN(ms) && new Date(day).toISOString().startsWith(day);
-    return isValid ? { ms, isAbsolute: true } : undefined;
-  },
-);
+/**
+ * A `preAction` hook that turns the text of each `<time>` option into a {@link GivenTime}. A parser of the option could
+ * not wait for an import, so every command would load the date library.
+ */
+export async function readTimeOptions(command: Command): Promise<void> {
+  for (const option of command.options.filter(({ flags }) => flags.endsWith('<time>'))) {
+    const text: string | undefined = command.getOptionValue(option.attributeName());
+    if (text === undefined) continue;
+    const time = await givenTime(text);
+    if (time === undefined) command.error(`option '${option.flags}' argument '${text}' is invalid. ${EXPECTED}`);
+    command.setOptionValue(option.attributeName(), time);
+  }
+}
+
+async function givenTime(text: string): Promise<GivenTime | undefined> {
+  const agoMs = parseDurationMs(text);
+  if (agoMs !== undefined) return agoMs <= Date.now() ? { ms: Date.now() - agoMs, isAbsolute: false } : undefined;
+  const ms = (await import('../load/written-time.ts')).readZonedTime(text);
+  return ms === undefined ? undefined : { ms, isAbsolute: true };
+}

@@ -45,13 +45,25 @@ export function readTime(text: string, zone?: Zone): number {
   // A dump's own form, with or without ms. `Date` reads it many times as fast as luxon, and also after the year 9999.
   const dumped = new Date(text);
   if (dumped.toJSON() === text.replace(/(?<=:\d\d)Z$/, '.000Z')) return checkSet(dumped.getTime(), text);
-  const spaced = text.trim().replace(/\s+/g, ' ');
+  const spaced = singleSpaced(text);
   const clock = clockOf(spaced.replace(ZONE, ''), text);
   const ownZone = ZONE.exec(spaced)?.groups;
   if (ownZone !== undefined) return checkSet(clock.toMillis() - offsetMsOf(ownZone), text);
   const utcMs = checkSet(clock.toMillis(), text);
   return ISO_DAY.test(spaced) ? utcMs : inZone(clock, zone, text);
 }
+
+/** As {@link readTime}, but undefined unless the text is exactly one time and names its zone. A day alone does not. */
+export function readZonedTime(text: string): number | undefined {
+  try {
+    const ms = readTime(text);
+    return ISO_DAY.test(singleSpaced(text)) ? undefined : ms;
+  } catch {
+    return undefined;
+  }
+}
+
+const singleSpaced = (text: string): string => text.trim().replace(/\s+/g, ' ');
 
 function checkSet(ms: number, text: string): number {
   if (ms >= UNSET_BEFORE_MS) return ms;

@@ -2,8 +2,11 @@ import type { BucketChanges } from '../../client/admin/property-change.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 import { deletionOf } from '../../core/cluster/bucket-deletion.ts';
 import type { ClusterState } from '../../core/cluster/cluster-state.ts';
+import { keyRange } from '../../core/key-range.ts';
+import type { BackedUpKeys } from '../../features/backups/backed-up-keys.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import { dumpedProperties } from '../data/dump-properties.ts';
+import { requireBucket } from '../data/empty-dump.ts';
 import { hasKeys } from '../data/has-keys.ts';
 import { EXIT } from '../exit-codes.ts';
 import { LIMITS } from '../load/target-bucket.ts';
@@ -13,6 +16,17 @@ export interface BucketPlan {
   /** The properties that a deleted bucket gets back: some before its keys, and its limits after them. */
   readonly properties: BucketChanges;
   readonly limits: BucketChanges;
+}
+
+/** Errors: FatalError (3), if neither a moment nor the cluster has the bucket; ClientError. */
+export async function requireKnownBucket(
+  client: QuorateClient,
+  bucket: string,
+  moments: readonly BackedUpKeys[],
+): Promise<void> {
+  const isIn = (moment: BackedUpKeys): boolean =>
+    moment.state.buckets.has(bucket) || !moment.keysIn(keyRange(bucket, {})).next().done;
+  if (!moments.some(isIn) && (await hasKeys(client, bucket)) === false) await requireBucket(client, bucket);
 }
 
 /** The deletions of the bucket that have begun between two states. */

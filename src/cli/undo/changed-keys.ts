@@ -22,9 +22,13 @@ const COMPARED_MAX = 20_000;
 const CHANGED_MAX = 1000;
 const BYTES_MAX = 8 << 20;
 
-/** The keys of a range within one bucket that differ between two moments, in order. */
-export function* changedKeys(since: BackedUpKeys, until: BackedUpKeys, range: KeyRange): Generator<ChangedKeys, void> {
-  const [earlier, later] = [keysIn(since, range), keysIn(until, range)];
+/** The keys of some ranges within one bucket that differ between two moments, in order. */
+export function* changedKeys(
+  since: BackedUpKeys,
+  until: BackedUpKeys,
+  ranges: readonly KeyRange[],
+): Generator<ChangedKeys, void> {
+  const [earlier, later] = [keysIn(since, ranges), keysIn(until, ranges)];
   let [a, b] = [earlier.next().value, later.next().value];
   let group = { compared: 0, changed: [] as ChangedKey[], bytes: 0 };
   for (let first = a ?? b; first !== undefined; first = a ?? b) {
@@ -44,8 +48,9 @@ export function* changedKeys(since: BackedUpKeys, until: BackedUpKeys, range: Ke
 }
 
 /** A bucket that is being deleted has no keys for clients. */
-function* keysIn(moment: BackedUpKeys, range: KeyRange): Generator<BackedUpKey, undefined> {
-  if (deletionOf(moment.state, bucketOf(range.from)) === undefined) yield* moment.keysIn(range);
+function* keysIn(moment: BackedUpKeys, ranges: readonly KeyRange[]): Generator<BackedUpKey, undefined> {
+  for (const range of ranges)
+    if (deletionOf(moment.state, bucketOf(range.from)) === undefined) yield* moment.keysIn(range);
 }
 
 /** A paged collection is read and written with up to this much in memory. */

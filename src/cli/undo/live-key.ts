@@ -1,13 +1,15 @@
 /** A key in the running cluster, and how it compares with the key in a backup. */
 import { hasCode } from '../../client/client-error.ts';
 import { BULK_TIMEOUT_MS } from '../../client/many-keys/bulk-retries.ts';
-import { checkComplete } from '../../client/many-keys/listing.ts';
+import { checkComplete, type ListedEntry } from '../../client/many-keys/listing.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 import { type Content, siblingsOf } from '../../client/values/results.ts';
 import { bufferOf } from '../../core/bytes.ts';
 import type { BackedUpKey } from '../../features/backups/backed-up-keys.ts';
 import { siblingJson } from '../../keys/sibling-json.ts';
+import { isoDate } from '../../platform/encoding/date-text.ts';
 import { piecesOf } from '../data/dump-from-backup.ts';
+import { type DumpedCrdt, dumpedKeyOf } from '../load/dump-line.ts';
 
 export interface LiveKey {
   readonly context: string;
@@ -15,36 +17,68 @@ export interface LiveKey {
   /** For each value, a text that is equal for equal values, with their metadata and expiry. In order. */
   readonly values: readonly string[];
   readonly expiresMs: number | undefined;
+  /** Undefined for a collection that is too large to be read at once. */
+  readonly contents: readonly ExpiringContent[] | undefined;
 }
+
+export type ExpiringContent = Pick<Content, 'value' | 'contentType' | 'meta'> & Expiring;
 
 /** Stands for the content of a collection that is too large to be read at once. */
 const TOO_LARGE = 'too large';
 
+const READS = { r: 'quorum', timeoutMs: BULK_TIMEOUT_MS } as const;
+
 /** Errors: ClientError. */
 export async function readLive(client: QuorateClient, bucket: string, key: string): Promise<LiveKey> {
-  const options = { r: 'quorum', timeoutMs: BULK_TIMEOUT_MS } as const;
   try {
     // To a fallback, every key is missing.
-    const found = await client.get(bucket, key, { ...options, sloppy: false });
+    const found = await client.get(bucket, key, { ...READS, sloppy: false });
     const { context, etag } = found;
-    if (found.kind === 'value')
-      return { context, etag, values: [textOf(found, found.expiresMs)], expiresMs: found.expiresMs };
-    return { context, etag, values: found.kind === 'missing' ? [] : textsOf(found.siblings), expiresMs: undefined };
+    if (found.kind === 'value') {
+      const { value, contentType, meta, expiresMs } = found;
+      // Its own `expires` is an HTTP date, in whole seconds.
+      const contents = [
+        { value, contentType, meta, expires: expiresMs === undefined ? undefined : isoDate(expiresMs) },
+      ];
+      return { context, etag, values: textsOf(contents), expiresMs, contents };
+    }
+    const contents = found.kind === 'missing' ? [] : found.siblings;
+    return { context, etag, values: textsOf(contents), expiresMs: undefined, contents };
   } catch (error) {
     if (!hasCode(error, 'value-too-large')) throw error;
-    const page = await client.list(bucket, { ...options, prefix: key, limit: 1, values: true });
-    const [entry] = page.entries;
-    if (entry?.key !== key) checkComplete(page);
-    if (entry?.key !== key) return readLive(client, bucket, key);
-    return { context: entry.context, etag: entry.etag, values: [TOO_LARGE], expiresMs: msOf(entry.siblings[0]) };
+    const entry = await listedEntry(client, bucket, key);
+    if (entry === undefined) return readLive(client, bucket, key);
+    const { context, etag, siblings } = entry;
+    return { context, etag, values: [TOO_LARGE], expiresMs: msOf(siblings[0]), contents: undefined };
   }
 }
 
-/** As {@link LiveKey.values}. A paged collection equals nothing. */
-export function valuesOf(found: BackedUpKey | undefined): readonly string[] {
-  if (found?.pages !== undefined) return ['paged'];
-  return textsOf(siblingsOf(found?.siblings.map(siblingJson) ?? [], { status: 200, isWrite: false }, ''));
+/** Undefined unless the key has a counter, set or map, and nothing else. Errors: ClientError. */
+export async function readLiveCrdt(
+  client: QuorateClient,
+  bucket: string,
+  key: string,
+): Promise<DumpedCrdt | undefined> {
+  // Only a listing tells the kinds of a map's fields.
+  const entry = await listedEntry(client, bucket, key);
+  return entry?.siblings.length === 1 ? dumpedKeyOf(entry).merged : undefined;
 }
+
+async function listedEntry(client: QuorateClient, bucket: string, key: string): Promise<ListedEntry | undefined> {
+  const page = await client.list(bucket, { ...READS, prefix: key, limit: 1, values: true });
+  const [entry] = page.entries;
+  if (entry?.key === key) return entry;
+  checkComplete(page);
+  return undefined;
+}
+
+/** As {@link LiveKey.values}. A paged collection equals nothing. */
+export const valuesOf = (found: BackedUpKey | undefined): readonly string[] =>
+  found?.pages === undefined ? textsOf(contentsOf(found)) : ['paged'];
+
+/** The values as a client would have read them. */
+export const contentsOf = (found: BackedUpKey | undefined): readonly ExpiringContent[] =>
+  siblingsOf(found?.siblings.map(siblingJson) ?? [], { status: 200, isWrite: false }, '');
 
 export const areEqual = (a: readonly string[], b: readonly string[]): boolean =>
   a.length === b.length && a.every((text, index) => text === b[index]);
@@ -53,11 +87,11 @@ type Expiring = { readonly expires?: string | undefined };
 
 const msOf = (one: Expiring | undefined): number | undefined => (one?.expires ? Date.parse(one.expires) : undefined);
 
-const textsOf = (siblings: readonly (Content & Expiring)[]): readonly string[] =>
-  siblings.map((sibling) => textOf(sibling, msOf(sibling))).sort();
+const textsOf = (siblings: readonly ExpiringContent[]): readonly string[] => siblings.map(textOf).sort();
 
-function textOf({ value, contentType, meta }: Content, expiresMs: number | undefined): string {
-  return JSON.stringify([contentType, Object.entries(meta).sort(), expiresMs]) + bufferOf(value).toString('latin1');
+function textOf(one: ExpiringContent): string {
+  const { value, contentType, meta } = one;
+  return JSON.stringify([contentType, Object.entries(meta).sort(), msOf(one)]) + bufferOf(value).toString('latin1');
 }
 
 /** Whether the key has all pieces of the collection, or only the first ones. Errors: ClientError. */

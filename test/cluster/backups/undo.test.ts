@@ -23,6 +23,9 @@ async function run(...args: readonly string[]) {
 const live = (...args: readonly string[]) => run(...args, '--url', cluster.url('n1'));
 const undo = (bucket: string, since: string, until: string, ...more: readonly string[]) =>
   live('undo', bucket, '--from', follower.folder, '--since', since, '--until', until, ...more);
+/** Where the last write wins, the keys must be quiet first. */
+const whenQuiet = (command: () => ReturnType<typeof undo>) =>
+  eventually(async () => command().then((result) => !result.stderr.includes('clients still write') && result));
 const textOf = async (bucket: string, key: string): Promise<string | undefined> => {
   const found = await client.get(bucket, key);
   return found.kind === 'value' ? found.text() : found.kind === 'missing' ? undefined : 'siblings';
@@ -111,16 +114,17 @@ describe('after a bad deploy', () => {
       0,
       [
         `This undoes every change between ${since} and ${until}, good ones too.`,
-        ...['deleted', 'erased', 'new', 'overwritten'].map(
-          (key) => `to leave: "again/${key}", because it has changed since --until`,
-        ),
-        'to put back: "bad/changed/tickets"',
-        'to put back: "bad/deleted/document"',
-        'to put back: "bad/deleted/tickets"',
-        'to delete: "bad/new"',
-        'to put back: "bad/replaced/document"',
-        'to put back: "bad/replaced/tickets"',
-        'to put back: "other"',
+        'to leave: "again/deleted", because it has changed since --until (found "later", was "good")',
+        'to leave: "again/erased", because it has changed since --until (found nothing, was "good")',
+        'to leave: "again/new", because it has changed since --until (found "later", was nothing)',
+        'to leave: "again/overwritten", because it has changed since --until (found "later", was "good")',
+        expect.stringMatching(/^to put back: "bad\/changed\/tickets" \(found "\d+".*, was "\d+"/),
+        expect.stringContaining('to put back: "bad/deleted/document" (found nothing, was "{'),
+        expect.stringContaining('to put back: "bad/deleted/tickets" (found nothing, was "'),
+        'to delete: "bad/new" (found "bad", was nothing)',
+        expect.stringContaining('to put back: "bad/replaced/document" (found "bad", was "{'),
+        expect.stringContaining('to put back: "bad/replaced/tickets" (found "bad", was "'),
+        'to put back: "other" (found "bad", was "good")',
         'exact: 6 keys to put back, 1 to delete, 4 to leave',
         `Nothing was written. To undo, repeat the command with --since ${since} --until ${until} --yes`,
         '',
@@ -129,10 +133,17 @@ describe('after a bad deploy', () => {
     expect(await contentOf('exact', '')).toEqual(present);
   });
 
+  it('the plan shows the beginnings of large collections', async () => {
+    const { code, stdout } = await undo('redis', since, until, '--list', '--prefix', 'bad/changed/p');
+    expect(code).toBe(0);
+    expect(
+      stdout.match(/^to put back: "bad\/changed\/(paged|pieces)" \(found "\[.*"\.\.\..*, was "\[.*"\.\.\./gm),
+    ).toHaveLength(2);
+  });
+
   it.each(KIND_BUCKETS)('one undo restores a prefix of %s, and a second one writes nothing', async (bucket) => {
     const undoBad = () => undo(bucket, since, until, '--prefix', 'bad/', '--yes');
-    // Where the last write wins, the keys must be quiet first.
-    const first = await eventually(async () => undoBad().then((result) => result.code !== 6 && result));
+    const first = await whenQuiet(undoBad);
     expect(first).toMatchObject({ code: 0, stdout: expect.stringMatching(/ put back, 1 deleted, 0 left alone\n$/) });
     expect(await contentOf(bucket, 'bad/')).toEqual(before.get(bucket));
     expect(await textOf(bucket, 'other')).toBe('bad');
@@ -142,7 +153,8 @@ describe('after a bad deploy', () => {
 
   it.each(KIND_BUCKETS)('it keeps and reports what clients have done in %s since', async (bucket) => {
     const undoAgain = () => undo(bucket, since, until, '--prefix', 'again/', '--yes');
-    const { stdout } = await eventually(async () => undoAgain().then((result) => result.code !== 6 && result));
+    const { code, stdout } = await whenQuiet(undoAgain);
+    expect(code).toBe(6);
     expect(stdout.match(/^left alone: "again\/\w+", because it has changed since --until$/gm)).toHaveLength(4);
     const texts = await Promise.all(
       ['overwritten', 'deleted', 'new', 'erased'].map((key) => textOf(bucket, `again/${key}`)),
@@ -191,6 +203,109 @@ describe('undo', () => {
       'bad',
     ]);
   });
+
+  it('takes several buckets, prefixes and files of exceptions, and writes nothing if a bucket is unknown', async () => {
+    const [buckets, keys] = [
+      ['seats', 'rooms'],
+      ['a/1', 'a/2', 'b/1', 'b/2', 'c/1'],
+    ];
+    const putAll = (value: string) =>
+      Promise.all(buckets.flatMap((one) => keys.map((key) => client.put(one, key, value))));
+    const texts = () =>
+      Promise.all(buckets.map(async (one) => (await Promise.all(keys.map((key) => textOf(one, key)))).join()));
+    await putAll('good');
+    const since = await moment();
+    await putAll('bad');
+    const until = await moment();
+    const options = ['b/', 'a/', 'a/1'].flatMap((prefix) => ['--prefix', prefix]);
+    for (const name of ['a', 'b']) {
+      writeFileSync(join(cluster.folder, name), `${name}/2`);
+      options.push('--except', join(cluster.folder, name));
+    }
+    const mistyped = await undo('seats', since, until, 'roms', ...options, '--yes');
+    expect(mistyped).toMatchObject({ code: 3, stderr: expect.stringContaining('no bucket roms. Did you mean rooms?') });
+    expect(await texts()).toEqual(Array(2).fill('bad,bad,bad,bad,bad'));
+    const { code, stdout } = await undo('seats', since, until, 'rooms', ...options, '--yes');
+    expect([code, await texts()]).toEqual([0, Array(2).fill('good,bad,good,bad,bad')]);
+    expect(stdout).toContain(
+      'left alone: "b/2" in rooms, because it is in --except\nseats: 2 keys put back, 0 deleted, 2',
+    );
+  });
+
+  it('prints only JSON with --json, and reads times as `load` does', async () => {
+    await client.put('listed', 'k', `x${'é'.repeat(40)}`, { contentType: 'text/plain' });
+    const since = await moment();
+    await client.put('listed', 'k', Uint8Array.of(255), { expires: '2100-01-01T00:00:00Z' });
+    const until = await moment();
+    const { stdout } = await undo('listed', since.replace('T', ' ').replace('Z', ' UTC'), until, '--json');
+    const binary = { contentType: 'application/octet-stream', expires: '2100-01-01T00:00:00.000Z' };
+    expect(
+      stdout
+        .trim()
+        .split('\n')
+        .map((line) => JSON.parse(line)),
+    ).toEqual([
+      {
+        bucket: 'listed',
+        key: 'k',
+        action: 'put',
+        found: [{ beginningBase64: '/w==', truncated: false, ...binary }],
+        old: [{ beginning: `x${'é'.repeat(29)}`, truncated: true, contentType: 'text/plain' }],
+      },
+      { bucket: 'listed', since, until, written: false, totals: { put: 1, delete: 0, leave: 0, back: 0, failed: 0 } },
+    ]);
+  });
+
+  it('puts back counters, sets and maps that differ by more than one operation, also after a failure', async () => {
+    const members = (name: string) => Array.from({ length: 700 }, (_, index) => `${name}${index}`.padEnd(1000));
+    const operate = (type: 'counter' | 'set' | 'map', operation: object) =>
+      client.merged(type, 'large', type).operate(operation, { timeoutMs: 20_000 });
+    const add = async (name: string, increment: number): Promise<void> => {
+      await operate('counter', { increment });
+      await operate('set', { add: members(name) });
+      await operate('map', { update: { count: { increment }, tags: { add: members(name) } } });
+    };
+    await client.bucket('large').configure({ valueBytes: 1 << 20 });
+    await add('good', Number.MAX_SAFE_INTEGER);
+    const [content, since] = [await contentOf('large', ''), await moment()];
+    for (const key of ['counter', 'set', 'map']) await client.delete('large', key);
+    await add('bad', Number.MIN_SAFE_INTEGER);
+    const until = await moment();
+    await client.bucket('large').configure({ valueBytes: 500_000 });
+    const failed = await undo('large', since, until, '--yes');
+    expect(failed).toMatchObject({
+      code: 1,
+      stdout: expect.stringContaining('1 key put back, 0 deleted, 0 left alone, 2 failed'),
+      stderr: expect.stringContaining('the limit is 500000'),
+    });
+    await client.bucket('large').configure({ valueBytes: 1 << 20 });
+    const repeated = await undo('large', since, until, '--yes');
+    expect(repeated.code, repeated.stderr).toBe(0);
+    const short = (lines: readonly string[]) => lines.map((line) => line.replace(/ +/g, ' '));
+    expect(short(await contentOf('large', ''))).toEqual(short(content));
+  });
+
+  it('puts back the expiry of a counter, set or map whose content is unchanged', async () => {
+    const operations = [
+      ['counter', { increment: 0 }],
+      ['set', { add: ['a'] }],
+      ['map', { update: { a: 1 } }],
+    ] as const;
+    for (const [type, operation] of operations) await client.merged(type, 'kept', type).operate(operation);
+    const [content, since] = [await contentOf('kept', ''), await moment()];
+    for (const [type, operation] of operations)
+      await client.merged(type, 'kept', type).operate(operation, { ttl: '1h' });
+    expect((await undo('kept', since, await moment(), '--yes')).stdout).toContain('3 keys put back');
+    expect(await contentOf('kept', '')).toEqual(content);
+  });
+
+  it.each([['delete', '--yes'], ['list'], ['dump'], ['changes']])(
+    'unlike %s, takes a second --prefix',
+    async (...command) => {
+      const refused = await live(...command, 'plain', '--prefix', 'a', '--prefix', 'b');
+      expect(refused).toMatchObject({ code: 2, stderr: expect.stringContaining('Expected this option only once') });
+    },
+  );
 
   it('plans up to the present without --until, with all nodes', async () => {
     const since = await moment();
@@ -289,6 +404,7 @@ describe('undo', () => {
   it.each([
     [['--since', '10m', '--yes'], 2, '--yes: expected --since and --until as times'],
     [['--since', '2030-05-01T12:00:00'], 2, 'Expected a time with its zone'],
+    [['--since', '2020-05-01'], 2, 'Expected a time with its zone'],
     [['--since', '2020-02-30T12:00:00Z'], 2, 'Expected a time with its zone'],
     [['--since', '1m', '--until', '2m'], 2, '--since: expected a time before --until'],
     [['--since', '1s', '--except', 'nowhere.txt'], 2, '--except: cannot read nowhere.txt'],

@@ -41,15 +41,20 @@ export class ReplayLayer {
     private readonly target: Pick<ReceivedCopy, 'state' | 'table' | 'checksum32'>,
     private readonly lower: BackupReader,
     private readonly removed: Uint8Array | undefined,
-    private readonly range?: KeyRange,
+    private readonly ranges?: readonly KeyRange[],
   ) {
     for (const entry of lower.range(ALL_CLOCKS))
       this.clocks.set(keyPartition(entry.key), readClock(lower.checkedValue(entry)));
   }
 
-  /** Writes to an empty table, for `layered`. With `range`, the objects of other keys stay as they are in `lower`. */
-  static over(lower: BackupReader, state: StateTable, checksum32: Checksum32, range?: KeyRange): ReplayLayer {
-    return new ReplayLayer({ state, table: new BackupTable(state, checksum32), checksum32 }, lower, REMOVED, range);
+  /** Writes to an empty table, for `layered`. With `ranges`, the objects of other keys stay as they are in `lower`. */
+  static over(
+    lower: BackupReader,
+    state: StateTable,
+    checksum32: Checksum32,
+    ranges?: readonly KeyRange[],
+  ): ReplayLayer {
+    return new ReplayLayer({ state, table: new BackupTable(state, checksum32), checksum32 }, lower, REMOVED, ranges);
   }
 
   /** Changes the copy itself. */
@@ -68,7 +73,7 @@ export class ReplayLayer {
     if (change.kind === 'new-clock') return this.clocks.set(partition, change.causalClock);
     if (change.kind === 'clock') return this.clocks.set(partition, union(this.clocks.get(partition), change.dots));
     if (change.dots.length > 0) this.clocks.add(partition, change.dots);
-    if (this.range !== undefined && !isInRange(this.range, ownerKeyOf(change.key))) return;
+    if (this.ranges?.some((range) => isInRange(range, ownerKeyOf(change.key))) === false) return;
     const key = objectStateKey(partition, change.key);
     // A copy, since a view would keep its whole block in memory.
     if (change.kind === 'object') return this.put(key, change.object && Buffer.from(change.object));

@@ -38,11 +38,11 @@ export class Replay {
   private readonly chains = new Map<string, ChainReplay>();
   private readonly latestAccess: ClusterAccess | undefined;
 
-  /** With `range`, the backups are right only for its keys. */
+  /** With `ranges`, the backups are right only for their keys. */
   constructor(
     private readonly moments: Moments,
     private readonly checksum32: Checksum32,
-    private readonly range?: KeyRange,
+    private readonly ranges?: readonly KeyRange[],
   ) {
     const indexOf = ({ summary }: Moments['chains'][number]): number => summary.outline?.appliedIndex ?? -1;
     const latest = moments.chains.toSorted((a, b) => indexOf(a) - indexOf(b)).at(-1);
@@ -78,9 +78,9 @@ export class Replay {
   }
 
   private async chainOf(folder: string): Promise<ChainReplay> {
-    const { chains, checksum32, range } = this;
+    const { chains, checksum32, ranges } = this;
     const chain =
-      chains.get(folder) ?? new ChainReplay(folder, await openBackup(baseOf(folder), checksum32), checksum32, range);
+      chains.get(folder) ?? new ChainReplay(folder, await openBackup(baseOf(folder), checksum32), checksum32, ranges);
     chains.set(folder, chain);
     return chain;
   }
@@ -96,7 +96,7 @@ class ChainReplay {
     private readonly folder: string,
     readonly base: OpenBackup,
     private readonly checksum32: Checksum32,
-    private readonly range: KeyRange | undefined,
+    private readonly ranges: readonly KeyRange[] | undefined,
   ) {
     this.source = base.source;
     this.cursor = new ChainCursor(folder, checksum32);
@@ -107,7 +107,7 @@ class ChainReplay {
     try {
       const node = await makeStateFolders([temporary], ([state]) => {
         invariant(state !== undefined, 'a table for each folder');
-        return this.cursor.advance(ReplayLayer.over(this.source, state, this.checksum32, this.range), end, step);
+        return this.cursor.advance(ReplayLayer.over(this.source, state, this.checksum32, this.ranges), end, step);
       });
       // The file is read after its removal, so that not even a killed process leaves it behind.
       const layer = StateFileReader.open(stateFileOf(temporary));
