@@ -34,8 +34,6 @@ export interface NodeApi {
   health(): HealthView;
   nodes(): Promise<NodesView>;
   readonly requests: RequestHistory;
-  /** Call it for each request to delete a key, so that a continuous backup knows of those that find nothing. */
-  noteDelete(bucket: string, key: string): void;
   readonly load: Pick<LoadSummary, 'draw' | 'count'>;
   /** Errors: not-ready. */
   top(query: TopQuery): Promise<TopView>;

@@ -79,7 +79,7 @@ export class LocalApi implements NodeApi {
     private readonly incoming: () => readonly IncomingTransfer[],
     readonly feeds: NodeApi['feeds'],
     readonly watch: NodeApi['watch'],
-    private readonly follower: Pick<ChangeSource, 'lagMs' | 'noteDelete'>,
+    follower: Pick<ChangeSource, 'lagMs'>,
     private readonly security?: PeerSecurity,
     program?: ProcessPort,
   ) {
@@ -187,10 +187,6 @@ export class LocalApi implements NodeApi {
 
   nodes(): Promise<NodesView> {
     return queryStates(this.sources, requireView(this.deps).state.members);
-  }
-
-  noteDelete(bucket: string, key: string): void {
-    this.follower.noteDelete(bucket, key);
   }
 
   top(query: TopQuery): Promise<TopView> {

@@ -61,9 +61,17 @@ export interface CurrentValue extends Pick<Version, 'value' | 'contentType' | 'm
   readonly expiresMs?: number | undefined;
 }
 
+/**
+ * What a client has asked to remove: the whole key, or a part such as a member. If that is missing, nothing changes. But
+ * `undo` must not bring it back (rule removals-are-recorded).
+ */
+export type Removal = 'key' | 'part';
+
 export interface Updated {
   /** Undefined if the key stays as it is. */
   readonly change: Put | Delete | undefined;
+  /** Matters only without a change. */
+  readonly removal?: Removal | undefined;
   /** The new pages of a paged value. */
   readonly pages?: readonly Page[] | undefined;
   /** The TTL or expiry time, as in a write request; undefined: the bucket's default. */

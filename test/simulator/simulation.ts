@@ -42,6 +42,7 @@ import { Stopwatch } from './stopwatch.ts';
 import type { Tally } from './totals.ts';
 import { messageKind, type Trace } from './trace.ts';
 import { Backups } from './workloads/backups/backups.ts';
+import { Marks } from './workloads/backups/marks.ts';
 import { Churn } from './workloads/churn.ts';
 import { Clients } from './workloads/clients.ts';
 import { DataTypes } from './workloads/data-types.ts';
@@ -109,6 +110,7 @@ export class Simulation {
   readonly retirements = new RetirementWatch();
   readonly copies = new CopyWatch(this);
   readonly stopwatch = new Stopwatch(this);
+  readonly marks = new Marks(this);
   readonly violations: Violation[] = [];
   readonly clients: Clients;
   readonly config: ClusterConfig;
@@ -184,7 +186,7 @@ export class Simulation {
             log: (id, level, message, fields) => this.logged(id, level, message, fields),
             died: (id, error) => this.died(id, error),
             noted: (what) => tally.note(what),
-            serving: (id, keys) => this.stopwatch.around(id, watchStaleViews(this, id, keys)),
+            serving: (id, keys) => this.stopwatch.around(id, this.marks.around(watchStaleViews(this, id, keys))),
           },
         }),
     );

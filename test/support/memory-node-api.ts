@@ -249,8 +249,6 @@ export class MemoryNodeApi implements admin.NodeApi, api.KeyApi {
     return { nodes: [{ node: this.node, failed: 'this store is one node in memory' }] };
   }
 
-  noteDelete(): void {}
-
   async top(query: TopQuery): Promise<TopView> {
     return { ...topOf([this.load.lastMinute(query.bucket)], query), missing: [] };
   }

@@ -33,6 +33,7 @@ export const request = (write: LinearizableWrite | undefined): ProposedRequest =
 
 /** A node that has purged nothing, and knows of a key only what its version says. */
 export const knowing = (more: Partial<LocalKnowledge> = {}): LocalKnowledge => ({
+  recordsRemovals: () => false,
   historyOf: (current) => new KeyHistory().advanceTo(current),
   lookUpArchived: () => 'absent',
   floor: () => NO_TIMESTAMP,

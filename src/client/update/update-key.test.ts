@@ -116,7 +116,7 @@ describe('update', () => {
   it('deletes where the function returns DELETE, also what came meanwhile', async () => {
     const { client, store } = await start();
     expect(await client.update('b', 'k', () => DELETE)).toMatchObject({ kind: 'missing' });
-    expect(store.asked).toEqual([]);
+    expect(store.asked).toMatchObject([{ change: { kind: 'delete' } }]);
     await client.put('b', 'k', 'old');
     let calls = 0;
     const deleted = await client.update('b', 'k', async (): Promise<typeof DELETE> => {

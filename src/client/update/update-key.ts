@@ -151,8 +151,9 @@ async function changeBy(next: UpdateFunction, values: readonly Content[], calls:
   const returned = isAsync ? await result : result;
   if (returned === UNCHANGED) return 'none';
   if (returned !== DELETE && returned !== undefined) return bytesOf(encodeValue(returned));
-  if (values.length === 0) return 'none';
+  // Also for a missing key, which `quorate undo` could otherwise bring back.
   if (returned === DELETE) return 'delete';
+  if (values.length === 0) return 'none';
   const advice = 'return the new value, DELETE to delete the key, or UNCHANGED to leave it';
   throw badArgument('bad-body', 'Bad value', `the function of the update has returned nothing: ${advice}`);
 }

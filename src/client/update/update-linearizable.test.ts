@@ -31,6 +31,12 @@ it('deletes with DELETE, and never because the function has returned nothing', a
   expect(await client.update('b', 'k', () => DELETE)).toMatchObject({ kind: 'missing' });
 });
 
+it('sends its delete for a missing key too', async () => {
+  const { client, writes } = await start(() => ({ status: 204, headers: { 'quorate-quorum': 'w=2/2' } }), MISSING);
+  await client.update('b', 'k', () => DELETE);
+  expect(writes()).toMatchObject([{ 'if-none-match': '*' }]);
+});
+
 describe('a 412 after an unknown outcome', () => {
   it('lets an update of a value go on', async () => {
     const { client, writes } = await start((count) => [UNKNOWN, LOST][count - 1] ?? VALUE);

@@ -29,7 +29,7 @@ import type { CollectionValues, LinearizableDeps } from './requests/requests.ts'
 
 interface Deps
   extends CoordinatorDeps,
-    Pick<LinearizableDeps, 'versions' | 'valueBytes' | 'readUpdate' | 'checksum32'> {
+    Pick<LinearizableDeps, 'versions' | 'valueBytes' | 'readUpdate' | 'checksum32' | 'removals'> {
   readonly logger: Logger;
   readonly onFatal: (error: Error) => void;
   /** Pages are stored on the same quorums as versions, so collections need to know the acceptors. */
@@ -74,7 +74,7 @@ export function createLinearizable(core: Deps) {
     ownVersions: new OwnVersions(),
     newIdempotencyKey: idempotencyKeyGenerator(() => random.bytes(6)),
   };
-  servePaxos(calls, acceptors, keptReplies, store);
+  servePaxos(deps);
   calls.serve(AGREE, linearizableHandler(deps));
   calls.serve(FETCH_RECEIPTS, fetchReceiptsHandler(chunks));
   return {

@@ -23,6 +23,14 @@ export function createFeatures(
   { replicas, versions, hints, hlc, cutClock }: ReplicaLayer,
   { deps, eventual, ownerQueries }: CoordinatorLayer,
 ) {
+  const appliedIndex = (): number => membership.raftMetrics?.applied ?? 0;
+  const changes = new ChangeSource({
+    ...common,
+    hlc,
+    cutClock,
+    appliedIndex,
+    proposeFollower: (follower, timeoutMs) => membership.proposals.expectFollower(follower, timeoutMs),
+  });
   const collections = createCollections(deps, common.pacer);
   const linearizable = createLinearizable({
     ...deps,
@@ -31,6 +39,7 @@ export function createFeatures(
     onFatal: ports.onFatal,
     collectionsOn: collections.valuesOn,
     versions,
+    removals: changes.marker,
     valueBytes: config.limits.valueBytes,
     readUpdate: (input, key) => readUpdate(input, replicas.capacity.valueBytesOf(key)),
   });
@@ -53,15 +62,7 @@ export function createFeatures(
   const report = (deletion: RunningDeletion) => membership.proposals.reportPurge(deletion);
   const purge = new BucketPurge({ ...common, replicas, hints, promises, histories, report });
 
-  const appliedIndex = (): number => membership.raftMetrics?.applied ?? 0;
   const backups = new BackupSource({ ...common, hints, hlc, nowMs, checksum32: ports.checksum32, appliedIndex });
-  const changes = new ChangeSource({
-    ...common,
-    hlc,
-    cutClock,
-    appliedIndex,
-    proposeFollower: (follower, timeoutMs) => membership.proposals.expectFollower(follower, timeoutMs),
-  });
   const keys = new KeyService(eventual, linearizable.deps, listing);
   const redis = createRedisSharing(deps);
   return {
@@ -88,5 +89,8 @@ export const replicaObserver = (features: () => Features): ReplicaObserver => ({
     features().indexes.onChanged(partition, key, after);
     features().feeds.onKeyChanged(key);
   },
+  onInstalled: (partition, key, before, change) =>
+    features().changes.marker.onInstalled(partition, key, before, change),
+  onCoordinated: (write, dots) => features().changes.marker.onCoordinated(write, dots),
   onScanned: (partition, key, stored) => features().pageSweeper.backlog.onScanned(partition, key, stored),
 });

@@ -189,6 +189,7 @@ export class Replicas {
     const ownDeletes = ownDeletesOf(change);
     if (write.change.kind !== 'delete') this.checkLimits(replica, key, before, stored);
     const installed = replica.install(key, before, change);
+    this.onCoordinated(write, made.dots);
     if (write.idempotencyKey !== undefined) this.receipts.note(key, made.stored.siblings, before.siblings);
     const sequence = versions.reserveTimestamps(installed);
     if (write.change.kind === 'operate') replica.ownDots.noteOperationAsOwner(dot);
@@ -202,6 +203,10 @@ export class Replicas {
     const confirmed = this.confirmed.of(key);
     const { context, unconfirmed } = contextOfWrite({ covered, dots, before, causalClock, filled, confirmed });
     return { dot, context, unconfirmed, sentDots, sums, filled, delta, timestamp, sequence };
+  }
+
+  onCoordinated(write: WriteToStore, dots: readonly Dot[]): void {
+    this.deps.observer?.onCoordinated(write, dots);
   }
 
   /**

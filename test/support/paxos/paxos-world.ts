@@ -535,6 +535,7 @@ export class PaxosWorld {
       archive,
       ownVersions,
       keptReplies: at.keptReplies,
+      removals: { needsQuorum: false, recordsAlone: false, onAccepted() {}, recordAlone() {} },
       acceptorCalls: { addressOf: ({ partition, key }) => ({ epoch: epoch(at.stage), partition, key }), votersOf },
       clock: { monotonicMs: () => this.nowMs },
       peerClocks: { nowMs: at.wallMs },

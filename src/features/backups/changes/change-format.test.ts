@@ -17,10 +17,12 @@ const CHANGES: readonly Change[] = [
   { kind: 'clock', partition: partition(7), dots: dotSetOf(dots) },
   { kind: 'new-clock', partition: partition(7), causalClock: dotSetOf(dots) },
   { kind: 'delete-request', key: place.key },
+  { kind: 'mark', ...place, cause: 'upkeep' },
+  { kind: 'mark', ...place, cause: 'undo', undo: '0123456789abcdef' },
 ];
 /** Followers' folders have these bytes, so they must stay readable. */
 const STORED =
-  '00ac0201070362006b01010203017602070362006b0101020303070362006b010102030102016904016d017605016d06070101020203000707010102020300080362006b';
+  '00ac0201070362006b01010203017602070362006b0101020303070362006b010102030102016904016d017605016d06070101020203000707010102020300080362006b0a070362006b01010203000a070362006b01010203031030313233343536373839616263646566';
 
 it('reads and writes the stored form of each change', () => {
   const out = new ByteWriter();

@@ -11,15 +11,20 @@
  *             | 5 | key                                 it was removed
  *             | 6 | partition | dot set                 the clock grew
  *             | 7 | partition | dot set                 it became another one
- *             | 8 | key                                 a client has asked to delete a linearizable key
+ *             | 8 | key                                 a client's removal in a linearizable key has found nothing
  *             | 9 | step                                the timestamp of the next records, less that of the ones before
+ *             | 10 | partition | key | dots | cause | undo?                   a mark, see `marks.ts`
+ *
+ * Only a block with a timestamp has the records from 9 on.
  */
+
 import { ByteReader, type ByteWriter, DecodeError, readList } from '../../../core/bytes.ts';
 import { readDot, writeDot } from '../../../core/causality/dot.ts';
 import { readDotSet, writeDotSet } from '../../../core/causality/dot-set.ts';
 import { NO_TIMESTAMP, type Timestamp } from '../../../core/causality/timestamp.ts';
 import { decodedObjectKey, type ObjectKey, partition as partitionAt } from '../../../core/ids.ts';
-import type { StoreChange } from '../../../platform/contracts/store-change.ts';
+import type { ObjectChange, StoreChange } from '../../../platform/contracts/store-change.ts';
+import type { Cause, Mark } from './marks.ts';
 
 const KIND = {
   time: 0,
@@ -32,15 +37,22 @@ const KIND = {
   newClock: 7,
   deleteRequest: 8,
   timestamp: 9,
+  mark: 10,
 } as const;
 
-/** The delete of a missing key changes no store in a linearizable bucket. But `undo` must not bring that key back. */
+/** The index of a cause is its number in a record. */
+const CAUSES: readonly Cause[] = ['upkeep', 'change', 'delete', 'undo'];
+
+/** Legacy: stands for the mark of such a removal where release 0.15.0 takes part, as a node or as the follower. */
 interface DeleteRequest {
   readonly kind: 'delete-request';
   readonly key: ObjectKey;
 }
 
-export type Change = StoreChange | DeleteRequest;
+export type Change = StoreChange | DeleteRequest | Mark;
+
+export const isStoreChange = (change: Change): change is StoreChange =>
+  change.kind !== 'delete-request' && change.kind !== 'mark';
 
 export interface TimedChange {
   /** Since the start of its block. */
@@ -67,13 +79,21 @@ export function writeChange(out: ByteWriter, change: Change): void {
       else out.u8(KIND.metaPut).string(key).bytes(value);
   } else if (change.kind === 'clock') writeDotSet(out.u8(KIND.clock).varint(change.partition), change.dots);
   else if (change.kind === 'new-clock') writeDotSet(out.u8(KIND.newClock).varint(change.partition), change.causalClock);
-  else {
+  else if (change.kind === 'mark') {
+    writePlace(out.u8(KIND.mark), change);
+    out.u8(CAUSES.indexOf(change.cause));
+    if (change.cause === 'undo') out.string(change.undo);
+  } else {
     out.u8(change.kind === 'splice' ? KIND.splice : change.object === undefined ? KIND.removal : KIND.put);
-    out.varint(change.partition).string(change.key).varint(change.dots.length);
-    for (const dot of change.dots) writeDot(out, dot);
+    writePlace(out, change);
     if (change.kind === 'splice') out.varint(change.from).varint(change.removed).bytes(change.inserted);
     else if (change.object !== undefined) out.bytes(change.object);
   }
+}
+
+function writePlace(out: ByteWriter, { partition, key, dots }: ObjectChange): void {
+  out.varint(partition).string(key).varint(dots.length);
+  for (const dot of dots) writeDot(out, dot);
 }
 
 /** Byte strings are views into `bytes`. Errors: DecodeError. */
@@ -98,11 +118,20 @@ function readChange(source: ByteReader, kind: number): Change {
   const partition = partitionAt(source.varint());
   if (kind === KIND.clock) return { kind: 'clock', partition, dots: readDotSet(source) };
   if (kind === KIND.newClock) return { kind: 'new-clock', partition, causalClock: readDotSet(source) };
-  if (kind > KIND.splice) throw new DecodeError(`a change of kind ${kind}`);
+  if (kind > KIND.splice && kind !== KIND.mark) throw new DecodeError(`a change of kind ${kind}`);
   const key = decodedObjectKey(source.string());
   const dots = readList(source, () => readDot(source));
+  if (kind === KIND.mark) return readMark(source, { partition, key, dots });
   if (kind !== KIND.splice)
     return { kind: 'object', partition, key, dots, object: kind === KIND.put ? source.bytes() : undefined };
   const [from, removed] = [source.varint(), source.varint()];
   return { kind: 'splice', partition, key, dots, from, removed, inserted: source.bytes() };
+}
+
+function readMark(source: ByteReader, place: ObjectChange): Mark {
+  const cause = CAUSES[source.u8()];
+  if (cause === undefined) throw new DecodeError('a mark with an unknown cause');
+  return cause === 'undo'
+    ? { kind: 'mark', ...place, cause, undo: source.string() }
+    : { kind: 'mark', ...place, cause };
 }

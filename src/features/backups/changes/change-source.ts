@@ -1,6 +1,4 @@
 import { bufferOf } from '../../../core/bytes.ts';
-import { consistencyOf } from '../../../core/cluster/bucket-properties.ts';
-import { objectKey } from '../../../core/ids.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { Random, Timer } from '../../../platform/contracts/ports.ts';
 import type { CutClock } from '../../../replication/replica/cut-clock.ts';
@@ -9,6 +7,7 @@ import { Backlog } from './backlog.ts';
 import { type ExpectationDeps, ExpectedFollower } from './expected-follower.ts';
 import { FollowerLease } from './follower-lease.ts';
 import { removeHandover, saveHandover, storedHandover } from './handover.ts';
+import { Marker } from './marker.ts';
 import { FIRST_WITH_CUTS, type Poll, type PollReply } from './poll.ts';
 import { Recording, type RecordingDeps } from './recording.ts';
 
@@ -27,6 +26,7 @@ const SILENCE_MS = 30_000;
 
 /** Serves the polls of backups: records the store's changes for the follower, and for each running `quorate backup`. */
 export class ChangeSource {
+  readonly marker: Marker;
   private followed: { readonly follower: string; readonly recording: Recording } | undefined;
   private readonly temporary = new Map<string, { readonly recording: Recording; expiry?: Timer }>();
   private readonly lease: FollowerLease;
@@ -38,6 +38,11 @@ export class ChangeSource {
   constructor(private readonly deps: ChangeDeps) {
     this.lease = new FollowerLease(deps.clock);
     this.expected = new ExpectedFollower(deps);
+    this.marker = new Marker({
+      recording: () => this.followed?.recording,
+      isFollowerExpected: () => this.expected.isExpected,
+      hasFormat: deps.hasFormat,
+    });
     const handover = storedHandover(deps.store);
     if (handover === undefined) return;
     const { follower, saved, isStamped, timestamp, blocks } = handover;
@@ -90,13 +95,6 @@ export class ChangeSource {
       });
     await this.expected.end(timeoutMs);
     this.endFollowing();
-  }
-
-  /** See `DeleteRequest`. */
-  noteDelete(bucket: string, key: string): void {
-    const state = this.followed && this.deps.currentView()?.state;
-    if (state === undefined || consistencyOf(state, bucket) === 'eventual') return;
-    this.followed?.recording.take([{ kind: 'delete-request', key: objectKey(bucket, key) }]);
   }
 
   viewChanged(): void {

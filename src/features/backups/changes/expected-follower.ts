@@ -31,6 +31,10 @@ export class ExpectedFollower {
     this.viewChanged();
   }
 
+  get isExpected(): boolean {
+    return this.recorded !== undefined || this.agreed !== undefined;
+  }
+
   /** 0 if no follower is expected. */
   get lagMs(): number {
     return this.restorableMs === undefined ? 0 : this.deps.clock.monotonicMs() - this.restorableMs;
@@ -42,8 +46,7 @@ export class ExpectedFollower {
   }
 
   viewChanged(): void {
-    const isExpected = this.recorded !== undefined || this.agreed !== undefined;
-    this.restorableMs = isExpected ? (this.restorableMs ?? this.deps.clock.monotonicMs()) : undefined;
+    this.restorableMs = this.isExpected ? (this.restorableMs ?? this.deps.clock.monotonicMs()) : undefined;
   }
 
   /** Expects this follower from now on. Without `ageMs`, it tells of no moment. Errors: storage-failed. */

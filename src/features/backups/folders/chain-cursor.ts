@@ -2,7 +2,7 @@ import type { Timestamp } from '../../../core/causality/timestamp.ts';
 import type { Checksum32 } from '../../../storage/devices.ts';
 import { damagedBackup, named } from '../backup-reader.ts';
 import type { Step } from '../backup-transfer.ts';
-import type { TimedChange } from '../changes/change-format.ts';
+import { isStoreChange, type TimedChange } from '../changes/change-format.ts';
 import { MetadataHistory, type NodeMetadata } from '../changes/metadata-history.ts';
 import { blocksOf, covers, type Entry, noteMetadata, type PlacedEntry, type ReadBlock } from './chain-files.ts';
 import type { ReplayLayer } from './replay-layer.ts';
@@ -47,7 +47,7 @@ export class ChainCursor {
       const isLast = endsIn(entry, end);
       const count = isLast ? changes.findLastIndex((one) => isBefore(entry, one, end)) + 1 : changes.length;
       for (const { ms, change } of changes.slice(0, count)) {
-        if (change.kind !== 'delete-request') layer.take(change);
+        if (isStoreChange(change)) layer.take(change);
         this.latestMs = entry.startMs + ms;
       }
       if (isLast) {

@@ -4,6 +4,7 @@
  *     prepare  a ballot, or none to only read; and the baseline: the ballot of the version that the proposer has
  *              -> the prior promise, and the accepted version if it is later than the baseline; or a nack
  *     accept   a version -> nothing, or a nack (the higher ballot)
+ *     removal  as accept, with a removal that the version does not show (./removal-recorder.ts)
  *     floor    a timestamp, for a partition -> the owner's causal clock, once it rejects all ballots up to it
  *
  * In a promise and in an accept, the replies of a version precede it (./kept-replies.ts).
@@ -15,8 +16,10 @@ import { writeDotSet } from '../../../core/causality/dot-set.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
 import { type Epoch, epoch, type Partition, partition } from '../../../core/ids.ts';
+import type { Removal } from '../../../core/key-change.ts';
 import type { Sequence, Store } from '../../../platform/contracts/ports.ts';
 import type { Calls } from '../../../platform/rpc/calls.ts';
+import type { RequestHandler } from '../../../platform/rpc/incoming.ts';
 import { defineMethod } from '../../../platform/rpc/method.ts';
 import { type KeyAddress, readAddress, writeAddress } from '../../../replication/replica/messages/key-address.ts';
 import type { PromiseReply } from '../paxos/acceptor.ts';
@@ -24,6 +27,7 @@ import { compareToBaseline, expandReply } from '../paxos/acceptor.ts';
 import { type Ballot, isNack, NO_BALLOT, readBallot, writeBallot } from '../paxos/ballot.ts';
 import type { Acceptors } from './acceptors.ts';
 import { type KeptReplies, readReplies, type VersionReplies, writeReplies } from './kept-replies.ts';
+import type { RemovalRecorder } from './removal-recorder.ts';
 
 /** Paxos phase 1. */
 export const PREPARE = defineMethod('promise', 10, {
@@ -39,14 +43,31 @@ export const ACCEPT = defineMethod('accept', 11, {
   latencyOf: 'writes',
   keyOf: readAddress,
 });
+/** Since folder format 11. */
+export const ACCEPT_REMOVAL = defineMethod('acceptRemoval', 70, {
+  batchId: 71,
+  hasEpoch: true,
+  latencyOf: 'writes',
+  keyOf: readAddress,
+});
 /** Makes an acceptor reject all lower ballots of a partition. */
 export const RAISE_FLOOR = defineMethod('floor', 23, { hasEpoch: true });
 
 const out = new ByteWriter();
 const ACCEPTED = new Uint8Array(0);
+/** The index of a removal is its number in messages. */
+const REMOVALS: readonly Removal[] = ['key', 'part'];
+
+interface PaxosServer {
+  readonly calls: Calls;
+  readonly acceptors: Acceptors;
+  readonly keptReplies: KeptReplies;
+  readonly removals: RemovalRecorder;
+  readonly store: Store;
+}
 
 /** Lets this node's acceptor answer the messages of other nodes. */
-export function servePaxos(calls: Calls, acceptors: Acceptors, keptReplies: KeptReplies, store: Store): void {
+export function servePaxos({ calls, acceptors, keptReplies, removals, store }: PaxosServer): void {
   // Replies await a flush regardless of the cluster's durability: an owner that forgets its vote could vote twice.
   const flushed = (sequence: Sequence) => (sequence === 0 ? undefined : store.durable(sequence, 'flush'));
 
@@ -62,15 +83,21 @@ export function servePaxos(calls: Calls, acceptors: Acceptors, keptReplies: Kept
     return sequence === 0 ? request.reply(out.view()) : request.replyAfter(flushed(sequence), out.copy());
   });
 
-  calls.serve(ACCEPT, (body, request) => {
-    const address = readAddress(body);
-    const [replies, dot] = [readReplies(body), readDot(body)];
-    // Even if this acceptor rejects the version, repair may bring it.
-    if (replies !== undefined) keptReplies.keep(address.key, dot, replies);
-    const { reply: nack, sequence } = acceptors.accept(address, { dot, version: body.rest() });
-    if (nack !== undefined) writeBallot(out.reset().u8(NACK), nack);
-    return request.replyAfter(flushed(sequence), nack === undefined ? ACCEPTED : out.copy());
-  });
+  const acceptHandler =
+    (hasRemoval: boolean): RequestHandler =>
+    (body, request) => {
+      const address = readAddress(body);
+      const removal = hasRemoval ? readRemoval(body) : undefined;
+      const [replies, dot] = [readReplies(body), readDot(body)];
+      // Even if this acceptor rejects the version, repair may bring it.
+      if (replies !== undefined) keptReplies.keep(address.key, dot, replies);
+      const { reply: nack, sequence } = acceptors.accept(address, { dot, version: body.rest() });
+      if (nack !== undefined) writeBallot(out.reset().u8(NACK), nack);
+      else if (removal !== undefined) removals.onAccepted(address, dot, removal);
+      return request.replyAfter(flushed(sequence), nack === undefined ? ACCEPTED : out.copy());
+    };
+  calls.serve(ACCEPT, acceptHandler(false));
+  calls.serve(ACCEPT_REMOVAL, acceptHandler(true));
 
   calls.serve(RAISE_FLOOR, (body, request) => {
     const fields = [epoch(body.varint()), partition(body.varint()), body.varint() as Timestamp] as const;
@@ -130,11 +157,19 @@ export function writeAcceptRequest(
   address: KeyAddress,
   { dot, version }: Sibling,
   replies: VersionReplies | undefined,
+  removal: Removal | undefined,
 ): void {
   writeAddress(out, address);
+  if (removal !== undefined) out.u8(REMOVALS.indexOf(removal));
   writeReplies(out, replies);
   writeDot(out, dot);
   out.raw(version);
+}
+
+function readRemoval(source: ByteReader): Removal {
+  const removal = REMOVALS[source.u8()];
+  if (removal === undefined) throw new DecodeError('an unknown removal');
+  return removal;
 }
 
 /** Returns the nack. An empty reply means accepted. */

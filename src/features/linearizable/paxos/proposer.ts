@@ -24,8 +24,10 @@ import type { Dot } from '../../../core/causality/dot.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import { type Timestamp, timestampAt } from '../../../core/causality/timestamp.ts';
 import { invariant } from '../../../core/invariant.ts';
+import type { Removal } from '../../../core/key-change.ts';
 import { isPaged } from '../../../core/pages/head.ts';
 import { mapWithPages, type Page } from '../../../core/pages/page.ts';
+import { isAbsent } from '../../../core/reduction/linearizable.ts';
 import type { Receipt } from '../../../core/versions/receipt.ts';
 import type { PromiseReply } from './acceptor.ts';
 import { type Ballot, NO_BALLOT } from './ballot.ts';
@@ -77,6 +79,8 @@ export interface RequestResult {
   readonly reply?: Uint8Array | undefined;
   /** The write changes nothing, and its origin is cancelled: no other attempt can come to another result. */
   readonly isCancelled?: boolean | undefined;
+  /** The write is a removal that has found nothing. */
+  readonly removal?: Removal | undefined;
 }
 
 interface BaseState {
@@ -104,11 +108,15 @@ export interface ProposedRequest {
 /** What the proposer's own node knows at present. */
 export interface LocalKnowledge extends PastSources {
   paging?(): PageDrafts;
+  /** Whether a removal that finds nothing must reach a quorum. */
+  recordsRemovals(): boolean;
   /** The latest timestamp of its hybrid logical clock. */
   latest(): Timestamp;
 }
 
 export class Proposer<N> {
+  /** A removal in the latest proposal that its version does not show (rule removals-are-recorded). */
+  hiddenRemoval: Removal | undefined;
   private ballot = NO_BALLOT;
   private electorate: Electorate<N> | undefined;
   private promises: Map<N, PromiseReply> | undefined;
@@ -190,6 +198,7 @@ export class Proposer<N> {
 
   private isNewVersion(index: number, result: RequestResult): boolean {
     if (result.verdict === 'read') return this.requests[index]?.needsBallot === true;
+    if (result.removal !== undefined && this.local.recordsRemovals()) return true;
     return result.verdict === 'change' || this.originToCancel(index, result) !== undefined;
   }
 
@@ -239,11 +248,17 @@ export class Proposer<N> {
     }
     if (change.kind === 'put' && isPaged(change) && hasLeaseEnded(sent, current, this.local.floor()))
       return { verdict: 'late', current };
-    if (verdict === 'unmet' || verdict === 'unneeded') return { verdict, current: unlessExpired(current, nowMs) };
+    if (verdict === 'unmet') return { verdict, current: unlessExpired(current, nowMs) };
+    if (verdict === 'unneeded') return { verdict, current: unlessExpired(current, nowMs), removal: 'key' };
     if (change.kind !== 'update' || verdict !== 'change') return { verdict, current };
     const updated = this.updates.of(change, current, nowMs, write.ttlMs);
     if (updated.change !== undefined) return { verdict, current, reply: updated.reply };
-    return { verdict: 'unneeded', current: unlessExpired(current, nowMs), reply: updated.reply };
+    return {
+      verdict: 'unneeded',
+      current: unlessExpired(current, nowMs),
+      reply: updated.reply,
+      removal: updated.removal,
+    };
   }
 
   private isTooFarAhead(origin: Timestamp, nowMs: number): boolean {
@@ -333,6 +348,7 @@ export class Proposer<N> {
     const isUnchanged = chain.length === 0;
     if (isUnchanged) chain.repropose();
     const proposal = chain.toProposal();
+    this.hiddenRemoval = this.local.recordsRemovals() ? hiddenRemovalIn(results) : undefined;
     this.previousBases = this.proposalBases;
     this.proposalBases = proposalBases;
     // A reader compares ballots (`mayBeChosenLater`), so it must get the version that is chosen now.
@@ -386,6 +402,14 @@ export class Proposer<N> {
   private isQuorum(voters: readonly N[]): boolean {
     return voters.includes(this.self) && this.electorate?.isQuorum(voters) === true;
   }
+}
+
+/** A removal is hidden if it has found nothing, or if a later write of the round has replaced its tombstone. */
+function hiddenRemovalIn(results: readonly RequestResult[]): Removal | undefined {
+  const replaced = results.filter(({ verdict }) => verdict === 'change').slice(0, -1);
+  if (replaced.some(({ current }) => isAbsent(current)) || results.some(({ removal }) => removal === 'key'))
+    return 'key';
+  return results.some(({ removal }) => removal === 'part') ? 'part' : undefined;
 }
 
 /** An earlier write of the round may have expired at once. A write that has found no value must not return that one. */

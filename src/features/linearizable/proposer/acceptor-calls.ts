@@ -12,6 +12,7 @@ import type { KeyAddress } from '../../../replication/replica/messages/key-addre
 import type { KeptReplies } from '../acceptor/kept-replies.ts';
 import {
   ACCEPT,
+  ACCEPT_REMOVAL,
   PREPARE,
   readAcceptReply,
   readPromiseReply,
@@ -30,7 +31,7 @@ const resent = new ByteWriter();
 /** How this node reaches the acceptors of a key: which ones it asks first, and with which messages. */
 export class AcceptorCalls {
   private readonly channels: Record<AcceptorMessage['kind'], AcceptorChannel>;
-  private readonly batchers: Record<AcceptorMessage['kind'], CallBatcher>;
+  private readonly batchers: Record<AcceptorMessage['kind'] | 'removal', CallBatcher>;
   private view: MembershipView | undefined;
   /** By partition, until the view changes. */
   private readonly electorates = new Map<QuorumLevel, Electorate<NodeId>[]>();
@@ -43,6 +44,7 @@ export class AcceptorCalls {
       query: new CallBatcher(deps.calls, PREPARE),
       prepare: new CallBatcher(deps.calls, PREPARE),
       accept: new CallBatcher(deps.calls, ACCEPT),
+      removal: new CallBatcher(deps.calls, ACCEPT_REMOVAL),
     };
     // A promise may wait for a disk, so it is hedged later than a query. An accept goes to all owners at once.
     this.channels = {
@@ -109,8 +111,7 @@ export class AcceptorCalls {
 
   private newChannel(kind: AcceptorMessage['kind']): AcceptorChannel {
     const { store, hlc, clock } = this.deps;
-    const { keptReplies } = this;
-    const calls = this.batchers[kind];
+    const { keptReplies, batchers } = this;
     return {
       local({ own }, _timeoutMs, listener) {
         if (own.sequence === 0) return listener.done(own.reply);
@@ -122,6 +123,7 @@ export class AcceptorCalls {
       encode,
       call(to, body, timeoutMs, done, message) {
         const deadlineMs = clock.monotonicMs() + timeoutMs;
+        const calls = batchers[message.kind === 'accept' && message.removal !== undefined ? 'removal' : kind];
         calls.call(to, body, timeoutMs, (outcome) => {
           if (outcome.kind !== 'refused' || outcome.code !== 'internal') return done(outcome);
           // The replies to a whole batch may have been too large for one message.
@@ -147,6 +149,7 @@ export class AcceptorCalls {
 }
 
 function encode(out: ByteWriter, message: AcceptorMessage): void {
-  if (message.kind === 'accept') writeAcceptRequest(out, message.address, message.version, message.replies);
+  if (message.kind === 'accept')
+    writeAcceptRequest(out, message.address, message.version, message.replies, message.removal);
   else writePrepareRequest(out, message.address, message.ballot, ballotOf(message.baseline));
 }

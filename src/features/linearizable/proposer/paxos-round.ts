@@ -14,6 +14,7 @@ import type { Acceptors } from '../acceptor/acceptors.ts';
 import type { KeptReplies } from '../acceptor/kept-replies.ts';
 import type { KeyHistories } from '../acceptor/key-histories.ts';
 import type { PromiseStore } from '../acceptor/promise-store.ts';
+import type { RemovalRecorder } from '../acceptor/removal-recorder.ts';
 import type { ReceiptArchive } from '../archive/receipt-archive.ts';
 import { baselineVersion } from '../paxos/acceptor.ts';
 import { type Ballot, isNack, NO_BALLOT } from '../paxos/ballot.ts';
@@ -47,6 +48,7 @@ export interface PaxosRoundDeps extends Pick<CoordinatorDeps, 'self' | 'hlc' | '
   readonly keptReplies: KeptReplies;
   readonly archive: Pick<ReceiptArchive, 'lookUp'>;
   readonly ownVersions: OwnVersions;
+  readonly removals: RemovalRecorder;
   readonly proposalStorage: ProposalStorage;
 }
 
@@ -83,6 +85,7 @@ export class PaxosRound implements Machine<RoundMessage, AcceptorReply, undefine
       historyOf: (current) => deps.histories.historyOf(task.key, current),
       lookUpArchived: (current, idempotencyKey) => deps.archive.lookUp(task.key, current, idempotencyKey),
       paging: () => this.pages,
+      recordsRemovals: () => deps.removals.needsQuorum,
       floor: () => deps.promises.floorOf(task.partition),
       latest: () => deps.hlc.last,
     });
@@ -195,7 +198,7 @@ export class PaxosRound implements Machine<RoundMessage, AcceptorReply, undefine
   /** One atomic step: in between, the acceptor must promise nothing, and no other write may take the dots. */
   private propose(proposing: Proposing): RoundEffects {
     const { machine } = this;
-    const { acceptors, proposalStorage, keptReplies } = this.deps;
+    const { acceptors, proposalStorage, keptReplies, removals } = this.deps;
     const vote = acceptors.beginOwnVote(proposing.address, proposing.ballot, machine.current);
     if (isNack(vote)) return machine.onOwnAcceptNack(vote);
     const proposal = machine.build(proposing, vote.firstDot);
@@ -204,6 +207,7 @@ export class PaxosRound implements Machine<RoundMessage, AcceptorReply, undefine
     if (next !== 'accept') return next;
     const { version } = proposal;
     const sequence = acceptors.acceptOwn(vote, version);
+    if (machine.hiddenRemoval !== undefined) removals.onAccepted(vote.address, version.dot, machine.hiddenRemoval);
     // Not earlier: the dots of a proposal that is withdrawn are used again.
     const replies = keptReplies.ofProposal(this.key.key, machine.replies);
     if (replies !== undefined) keptReplies.keep(this.key.key, version.dot, replies);

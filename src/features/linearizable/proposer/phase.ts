@@ -1,5 +1,6 @@
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { NodeId } from '../../../core/ids.ts';
+import type { Removal } from '../../../core/key-change.ts';
 import type { ErrorDetails } from '../../../platform/contracts/errors.ts';
 import type { QuorumReport } from '../../../replication/coordinator/api.ts';
 import type { Effect, Failed, Replied } from '../../../replication/coordinator/driver/machine.ts';
@@ -30,6 +31,8 @@ interface Accept {
   readonly address: KeyAddress;
   readonly version: Sibling;
   readonly replies: VersionReplies | undefined;
+  /** One that the version does not show. */
+  readonly removal: Removal | undefined;
   readonly own: ReplyAfterFlush<undefined>;
 }
 

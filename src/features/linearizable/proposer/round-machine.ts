@@ -3,6 +3,7 @@ import type { Dot } from '../../../core/causality/dot.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { NodeId } from '../../../core/ids.ts';
 import { invariant } from '../../../core/invariant.ts';
+import type { Removal } from '../../../core/key-change.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { Sequence } from '../../../platform/contracts/ports.ts';
 import type { QuorumReport } from '../../../replication/coordinator/api.ts';
@@ -171,6 +172,11 @@ export class RoundMachine {
   }
 
   /** Of the proposal that was built last. */
+  get hiddenRemoval(): Removal | undefined {
+    return this.proposer.hiddenRemoval;
+  }
+
+  /** Likewise. */
   get replies(): RoundReplies {
     const { repliesToKeep: own, unchosen } = this.proposer;
     const keepMs = own.length === 0 ? 0 : Math.max(...this.tasks.map(({ timeoutMs }) => timeoutMs));
@@ -195,7 +201,8 @@ export class RoundMachine {
     const { address, ballot, voters } = proposing;
     const asked =
       full.length === 0 ? voters : { ...voters, others: voters.others.filter((one) => !full.includes(one)) };
-    this.phase = new Phase({ kind: 'accept', address, version, replies, own: { reply: undefined, sequence } }, asked);
+    const own = { reply: undefined, sequence };
+    this.phase = new Phase({ kind: 'accept', address, version, replies, removal: this.hiddenRemoval, own }, asked);
     this.state = { kind: 'voting', phase: this.phase, ballot };
     for (const owner of full) {
       this.phase.recordFailure(owner, NO_SPACE);

@@ -158,8 +158,12 @@ export async function writeLinearizable(
   };
   if (request.staged !== undefined) await stage(deps, request, request.staged, times);
   times.sent ??= firstSent(deps, request);
+  // The reply may raise the folder's format, although the proposer has decided before that.
+  const { recordsAlone } = deps.removals;
   const outcome = await coordinate(deps, request, total, write, batchSize, times.sent);
   const { verdict, current, quorum } = outcome;
+  if (recordsAlone && verdict === 'unneeded' && isRemoval(deps, request))
+    deps.removals.recordAlone(objectKey(bucket, request.key));
   if (verdict === 'late') throw leaseEnded();
   const found = valueIn(current);
   if (verdict === 'mismatch') throw idempotencyMismatch();
@@ -191,6 +195,12 @@ export async function writeLinearizable(
   const result: WriteResult = { context: '', durable: 'flush', quorum, written: returned };
   return returnValue ? { ...result, siblings: [returned] } : result;
 }
+
+/** Legacy: a proposer of release 0.15.0 does not tell, so this node tries the update on a missing key. */
+const isRemoval = ({ peerClocks }: LinearizableDeps, { change }: WriteRequest): boolean =>
+  change.kind === 'update'
+    ? change.apply(undefined, peerClocks.nowMs()).removal !== undefined
+    : change.kind === 'delete';
 
 function changeOf(deps: LinearizableDeps, request: WriteRequest): LinearizableWrite['change'] {
   const { change } = request;

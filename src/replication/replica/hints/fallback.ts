@@ -117,6 +117,7 @@ export class Fallback {
     const counter = { key: counterKey(partition), value: encodeCounter(last) };
     const sequence = versions.reserveTimestamps(this.addHint(target, write, filled, dots, [counter]));
     replicas.of(partition).ownDots.noteOutsideClock(last);
+    replicas.onCoordinated(write, dots);
     this.undelivered.set(partition, { dots: undelivered, removed: hints.removedIn(partition) });
     if (write.change.kind === 'operate') this.remember(key, { last, firstCounter });
     const { context, unconfirmed } = contextOfWrite({

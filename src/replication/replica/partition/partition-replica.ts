@@ -34,6 +34,7 @@ import type { Sequence } from '../../../platform/contracts/ports.ts';
 import type { ExpiryIndex } from '../expiry/expiry-index.ts';
 import type { RetainedData } from '../expiry/retained-data.ts';
 import type { CapacityGuard } from '../writes/capacity-guard.ts';
+import type { WriteToStore } from '../writes/client-write.ts';
 import type { ReceiptTable } from '../writes/receipt-table.ts';
 import { ContentHash, type SiblingHash } from './content-hash.ts';
 import { DamagedKeys, type DamageTotals } from './damaged-records.ts';
@@ -55,6 +56,10 @@ export interface ReplicaObserver {
   /** A key is about to lose all its siblings, of which `first` is one. What this call stores reaches the log earlier. */
   beforeRemoval(partition: Partition, key: ObjectKey, first: Sibling): void;
   onChanged(partition: Partition, key: ObjectKey, before: Container, after: Container): void;
+  /** Follows `onChanged`, unless the key goes with its replica. */
+  onInstalled(partition: Partition, key: ObjectKey, before: Container, change: PendingChange): void;
+  /** This node has given these dots to a client's write to an eventual bucket, as an owner or as a fallback. */
+  onCoordinated(write: WriteToStore, dots: readonly Dot[]): void;
   /** A scan has read the key. Every key is scanned after a start, so state in memory can be rebuilt from this. */
   onScanned(partition: Partition, key: ObjectKey, stored: Container): void;
 }
@@ -215,7 +220,9 @@ export class PartitionReplica implements ReplicaKeys {
     else this.undecided.markWritten(key);
     const dots = allDots(change);
     const after = this.contexts.withPinned(before, this.deferredDots.prepare(change.stored, dots));
-    return this.replace(key, before, after, dots);
+    const sequence = this.replace(key, before, after, dots);
+    this.deps.observer?.onInstalled(this.partition, key, before, change);
+    return sequence;
   }
 
   /** Stores the change, and updates everything that is derived from the keys. */

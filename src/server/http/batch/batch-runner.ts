@@ -95,7 +95,6 @@ export class BatchRunner {
   }
 
   write(item: RunningItem, request: WriteRequest): void {
-    if (request.change.kind === 'delete') this.http.api.noteDelete(request.bucket, request.key);
     this.unsent.items.push(item);
     this.unsent.requests.push(request);
     this.sending.request();

@@ -50,7 +50,6 @@ async function change(http: HttpContext, ctx: RequestContext): Promise<void> {
     method === 'PUT' ? putOf(ctx.headers, await collectValue(http, ctx, address.bucket, address.key)) : DELETE;
   await keyTurn(http, ctx, address.bucket, parameters);
   const request = writeRequest(http, ctx, address, parameters, change, condition);
-  if (request.change.kind === 'delete') http.api.noteDelete(request.bucket, request.key);
   respondToWrite(http, ctx, await http.api.keys.write(request));
 }
 

@@ -3,6 +3,7 @@
  * coordinator applies it, and proposes the result in a Paxos round.
  */
 
+import type { Removal } from '../../../core/key-change.ts';
 import {
   type Collection,
   contentBytesOfValue,
@@ -44,10 +45,15 @@ export const seedAt = (seed: number, index: number): number => (seed + index * G
 
 /**
  * The reply and the next entry. If that is the same object as before, nothing is written, unless `isChanged` says that
- * `WATCH` must notice the command: the key had another entry in between. Errors: {@link CommandError},
- * MissingPages.
+ * `WATCH` must notice the command: the key had another entry in between. A `removal` counts even if it has found
+ * nothing. Errors: {@link CommandError}, MissingPages.
  */
-export type Outcome = readonly [reply: Reply, after: Entry | undefined, isChanged?: boolean];
+export type Outcome = readonly [
+  reply: Reply,
+  after: Entry | undefined,
+  isChanged?: boolean | undefined,
+  removal?: Removal | undefined,
+];
 export const COUNTS_AS_CHANGE = true;
 
 export type Apply = (before: Entry | undefined, call: Call) => Outcome;
@@ -93,6 +99,20 @@ export function write(minArgs: number, maxArgs: number, apply: Apply): KeyComman
 export function put(minArgs: number, maxArgs: number, apply: Apply): KeyCommand {
   return { ...write(minArgs, maxArgs, apply), isIdempotent: true };
 }
+
+/** Declares that a command removes what it names. A pop names nothing. */
+export const removing =
+  (removal: Removal, apply: Apply): Apply =>
+  (before, call) => {
+    const [reply, after, isChanged] = apply(before, call);
+    return [reply, after, isChanged, removal];
+  };
+
+/** The outcome of a command that removes the key only with some arguments. */
+export const keyRemoved = (reply: Reply): Outcome => [reply, undefined, undefined, 'key'];
+
+export const widerRemoval = (one: Removal | undefined, other: Removal | undefined): Removal | undefined =>
+  one === 'key' ? one : (other ?? one);
 
 /** Returns the entry's value, if there is one. Errors: WRONGTYPE. */
 export function asType<T extends ValueType>(

@@ -1,7 +1,7 @@
 import { type Entry, NEVER } from '../../../features/collections/types/value.ts';
 import type { Reply } from '../protocol/reply.ts';
 import { asInt64, integerIn } from './arguments.ts';
-import { type Apply, type Call, type KeyCommands, put, read } from './command.ts';
+import { type Apply, type Call, type KeyCommands, keyRemoved, put, read } from './command.ts';
 import { CommandError } from './command-error.ts';
 
 export type TimeUnit = 'EX' | 'PX' | 'EXAT' | 'PXAT';
@@ -46,6 +46,7 @@ function expire(unit: TimeUnit, command: string): Apply {
   return (before, { args: [time, ...options], nowMs }) => {
     const isAllowed = conditionOf(options);
     const expiresMs = expiryOf(unit, time, nowMs, command);
+    if (expiresMs <= nowMs && options.length === 0) return keyRemoved(before === undefined ? 0 : 1);
     if (before === undefined || !isAllowed(before.expiresMs ?? NEVER, expiresMs)) return [0, before];
     return [1, expiresMs <= nowMs ? undefined : { ...before, expiresMs }];
   };

@@ -11,6 +11,7 @@ import {
   type Outcome,
   put,
   read,
+  removing,
   write,
 } from './command.ts';
 import { CommandError, SYNTAX } from './command-error.ts';
@@ -31,12 +32,16 @@ export const FIELD_EXPIRY_COMMANDS: KeyCommands = {
   HPTTL: ttlCommand(1, 'relative'),
   HEXPIRETIME: ttlCommand(1000, 'absolute'),
   HPEXPIRETIME: ttlCommand(1, 'absolute'),
-  HGETDEL: write(3, ANY_NUMBER, (before, call) => {
-    const names = namesIn(call.args);
-    const values = valuesOf(before, names);
-    if (values.every((value) => value === null)) return [values, before];
-    return [values, withFields(before, fieldsOf(before).without(names), expiriesWithout(before, names))];
-  }),
+  HGETDEL: write(
+    3,
+    ANY_NUMBER,
+    removing('part', (before, call) => {
+      const names = namesIn(call.args);
+      const values = valuesOf(before, names);
+      if (values.every((value) => value === null)) return [values, before];
+      return [values, withFields(before, fieldsOf(before).without(names), expiriesWithout(before, names))];
+    }),
+  ),
   HGETEX: write(3, ANY_NUMBER, getAndExpire),
   HSETEX: write(4, ANY_NUMBER, setAndExpire),
 };
@@ -86,7 +91,8 @@ function expire(unit: TimeUnit, command: string): Apply {
       done.add(name);
       return isExpired ? 2 : 1;
     });
-    return [replies, done.size === 0 ? before : withExpiry(before, call, [...done], expiresMs)];
+    const after = done.size === 0 ? before : withExpiry(before, call, [...done], expiresMs);
+    return [replies, after, undefined, isExpired && isFirst ? 'part' : undefined];
   };
 }
 

@@ -17,6 +17,7 @@ import {
   type Outcome,
   put,
   read,
+  removing,
   withCollection,
   write,
 } from './command.ts';
@@ -80,11 +81,15 @@ export const HASH_COMMANDS: KeyCommands = {
     const [field = ''] = call.args;
     return fieldsOf(before).has(field) ? [0, before] : set(before, call, 'hsetnx');
   }),
-  HDEL: put(1, ANY_NUMBER, (before, call) => {
-    const fields = fieldsOf(before).without(call.args);
-    const removed = fieldsOf(before).size - fields.size;
-    return [removed, removed === 0 ? before : withFields(before, fields, expiriesWithout(before, call.args))];
-  }),
+  HDEL: put(
+    1,
+    ANY_NUMBER,
+    removing('part', (before, call) => {
+      const fields = fieldsOf(before).without(call.args);
+      const removed = fieldsOf(before).size - fields.size;
+      return [removed, removed === 0 ? before : withFields(before, fields, expiriesWithout(before, call.args))];
+    }),
+  ),
   HINCRBY: write(2, 2, (before, call) => {
     const [field = '', by] = call.args;
     const current = integerIn(fieldsOf(before).get(field) ?? '0', 'ERR hash value is not an integer');

@@ -2,10 +2,20 @@ import { plainValue } from '../../../features/collections/types/json-form.ts';
 import { isLarge } from '../../../features/collections/types/stored-value.ts';
 import { contentBytesOfValue, type Entry, type Value } from '../../../features/collections/types/value.ts';
 import { Status } from '../protocol/reply.ts';
-import { type Apply, asType, type Call, type KeyCommands, type Outcome, put, read, write } from './command.ts';
+import {
+  type Apply,
+  asType,
+  type Call,
+  type KeyCommands,
+  keyRemoved,
+  type Outcome,
+  put,
+  read,
+  write,
+} from './command.ts';
 import { CommandError, SYNTAX } from './command-error.ts';
 
-const remove: Apply = (before) => [before === undefined ? 0 : 1, undefined];
+const remove: Apply = (before) => keyRemoved(isThere(before));
 const isThere = (before: Entry | undefined): number => (before === undefined ? 0 : 1);
 
 export const KEY_COMMANDS: KeyCommands = {
@@ -28,7 +38,7 @@ const storedBytesOf = (value: Value): number =>
 
 function removeIf(before: Entry | undefined, { args }: Call): Outcome {
   const [option, text] = args;
-  if (option === undefined) return [isThere(before), undefined];
+  if (option === undefined) return keyRemoved(isThere(before));
   const isSame = asType(before, 'string')?.text === text;
   const word = option.toUpperCase();
   if ((word !== 'IFEQ' && word !== 'IFNE') || text === undefined) throw new CommandError(SYNTAX);

@@ -16,6 +16,7 @@ import {
   type Outcome,
   put,
   read,
+  removing,
   withCollection,
   write,
 } from './command.ts';
@@ -59,12 +60,16 @@ export const LIST_COMMANDS: KeyCommands = {
     if (index === undefined) throw new CommandError('ERR index out of range');
     return [OK, withItems(before, items.withItem(index, item))];
   }),
-  LTRIM: put(2, 2, (before, { args: [start, stop] }) => {
-    const items = itemsOf(before);
-    // As in Redis, it counts as a change for `WATCH` even if it removes nothing.
-    return [OK, withItems(before, items.trimmed(...rangeOf(items.size, numberIn(start), numberIn(stop))))];
-  }),
-  LREM: write(2, 2, remove),
+  LTRIM: put(
+    2,
+    2,
+    removing('part', (before, { args: [start, stop] }) => {
+      const items = itemsOf(before);
+      // As in Redis, it counts as a change for `WATCH` even if it removes nothing.
+      return [OK, withItems(before, items.trimmed(...rangeOf(items.size, numberIn(start), numberIn(stop))))];
+    }),
+  ),
+  LREM: write(2, 2, removing('part', remove)),
   LINSERT: write(3, 3, insert),
 };
 

@@ -14,6 +14,7 @@ import {
   type Outcome,
   put,
   read,
+  removing,
   withCollection,
   write,
 } from './command.ts';
@@ -31,7 +32,11 @@ export const SET_COMMANDS: KeyCommands = {
   SADD: put(1, ANY_NUMBER, (before, { args }) =>
     changeTo(before, membersOf(before).with(args.map((member) => [member, '']))),
   ),
-  SREM: put(1, ANY_NUMBER, (before, { args }) => changeTo(before, membersOf(before).without(args))),
+  SREM: put(
+    1,
+    ANY_NUMBER,
+    removing('part', (before, { args }) => changeTo(before, membersOf(before).without(args))),
+  ),
   SPOP: write(0, 1, (before, { args: [count], seed }) => {
     if (numberIn(count ?? '1') < 0) throw new CommandError('ERR value is out of range, must be positive');
     const members = membersOf(before);

@@ -16,6 +16,7 @@ import {
   type Outcome,
   put,
   read,
+  removing,
   withCollection,
   write,
 } from './command.ts';
@@ -35,10 +36,14 @@ export const SORTED_SET_COMMANDS: KeyCommands = {
     if (score === scoresOf(before).get(member)) return [new Double(score), before];
     return [new Double(score), withScores(before, scoresOf(before).with([[member, score]]))];
   }),
-  ZREM: put(1, ANY_NUMBER, (before, call) => without(before, call.args)),
-  ZREMRANGEBYRANK: write(2, 2, removeWhere(byRank)),
-  ZREMRANGEBYSCORE: put(2, 2, removeWhere(byScore)),
-  ZREMRANGEBYLEX: put(2, 2, removeWhere(byLex)),
+  ZREM: put(
+    1,
+    ANY_NUMBER,
+    removing('part', (before, call) => without(before, call.args)),
+  ),
+  ZREMRANGEBYRANK: write(2, 2, removing('part', removeWhere(byRank))),
+  ZREMRANGEBYSCORE: put(2, 2, removing('part', removeWhere(byScore))),
+  ZREMRANGEBYLEX: put(2, 2, removing('part', removeWhere(byLex))),
   ZPOPMIN: write(0, 1, pop('MIN')),
   ZPOPMAX: write(0, 1, pop('MAX')),
   /** Non-blocking, with the replies of the blocking commands. */

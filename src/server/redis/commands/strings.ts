@@ -8,6 +8,7 @@ import {
   type Call,
   changed,
   type KeyCommands,
+  keyRemoved,
   type Outcome,
   put,
   read,
@@ -31,7 +32,7 @@ export const STRING_COMMANDS: KeyCommands = {
   SETEX: put(2, 2, setFor('EX', 'setex')),
   PSETEX: put(2, 2, setFor('PX', 'psetex')),
   GETSET: write(1, 1, (before, { args: [text = ''] }) => [textOf(before) ?? null, entryOf(text)]),
-  GETDEL: write(0, 0, (before) => [textOf(before) ?? null, undefined]),
+  GETDEL: write(0, 0, (before) => keyRemoved(textOf(before) ?? null)),
   GETEX: write(0, 2, getAndExpire),
   APPEND: write(1, 1, (before, { args: [text = ''] }) => {
     const longer = (textOf(before) ?? '') + text;
@@ -72,7 +73,7 @@ function set(before: Entry | undefined, { args, nowMs }: Call): Outcome {
   const current = isGet ? (textOf(before) ?? null) : OK;
   if (condition?.(before) === false) return [isGet ? current : null, before];
   // An absolute time may lie in the past.
-  if (expiresMs !== undefined && expiresMs <= nowMs) return [current, undefined];
+  if (expiresMs !== undefined && expiresMs <= nowMs) return keyRemoved(current);
   return [current, entryOf(text, isKept ? before?.expiresMs : expiresMs)];
 }
 

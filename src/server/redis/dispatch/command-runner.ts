@@ -87,7 +87,6 @@ function joining(count: number, join: KeyPlan['join'] & object, done: Done): (in
   };
 }
 
-const DELETES: ReadonlySet<string> = new Set(['DEL', 'UNLINK', 'GETDEL']);
 const WATCHED_MAX = 1024;
 const QUEUED = new Status('QUEUED');
 
@@ -182,8 +181,6 @@ export class CommandRunner {
   runPlan(plan: KeyPlan, done: Done): void {
     const { steps, join } = plan;
     const targets = steps.map((step) => this.targetOf(step.key, step.command.isWrite ? 'write' : 'read'));
-    for (const { name, key } of steps)
-      if (DELETES.has(name)) this.deps.service.api.noteDelete(this.session.bucket, keyOf(key));
     if (this.transaction !== undefined) {
       this.transaction.add(plan);
       return done(QUEUED);

@@ -27,8 +27,8 @@ export function applyCommand(command: KeyCommand, before: Entry | undefined, cal
   const hash = before.value;
   const named = args.filter((field) => isExpiredIn(hash, field, nowMs));
   const seen = named.length === 0 ? before : { ...before, value: without(hash, named) };
-  const [reply, after, isChanged = after !== seen] = command.apply(seen, call);
-  if (after === seen) return [reply, before, isChanged];
+  const [reply, after, isChanged = after !== seen, removal] = command.apply(seen, call);
+  if (after === seen) return [reply, before, isChanged, removal];
   if (after?.value.type !== 'hash') return [reply, after, isChanged];
   const value = without(after.value, expiredIn(after.value, nowMs, REMOVED_PER_WRITE));
   return [reply, unlessExpired({ ...after, value }, nowMs), isChanged];

@@ -1,12 +1,12 @@
 import { ByteReader, ByteWriter, DecodeError } from '../../../core/bytes.ts';
 import { UNLIMITED } from '../../../core/cluster/bucket-properties.ts';
 import { invariant } from '../../../core/invariant.ts';
-import type { CurrentValue, Paging, Update, Updated } from '../../../core/key-change.ts';
+import type { CurrentValue, Paging, Removal, Update, Updated } from '../../../core/key-change.ts';
 import { MissingPages } from '../../../core/pages/page.ts';
 import { type Entry, NEVER } from '../../../features/collections/types/value.ts';
 import { messageOf } from '../../../platform/contracts/errors.ts';
 import { TAKE, UNTAKE } from '../blocking/take.ts';
-import { type CallEnv, checkMembers, type Step, seedAt, withExpiry } from '../commands/command.ts';
+import { type CallEnv, checkMembers, type Step, seedAt, widerRemoval, withExpiry } from '../commands/command.ts';
 import { CommandError } from '../commands/command-error.ts';
 import { COMMANDS_ON_KEYS } from '../commands/single-key.ts';
 import { encodeReply, Failure, LongReply, type Reply, type RespVersion } from '../protocol/reply.ts';
@@ -87,13 +87,13 @@ class RedisUpdate implements Update {
     const defaultExpiresMs = ttlMs === undefined ? NEVER : Math.floor(nowMs) + ttlMs;
     const encoder = new ValueEncoder(before, entry, this.isRestoring ? undefined : this.valueBytesMax, paging);
     const call = { nowMs, seed: this.seed, bytesMax: encoder.bytesMax, defaultExpiresMs };
-    let [replies, after, isChanged] = applySteps(this.steps, entry, call);
+    let [replies, after, isChanged, removal] = applySteps(this.steps, entry, call);
     let change = isChanged ? encoder.changeTo(after) : undefined;
     if (change?.kind === 'too-large') {
       // One of the steps makes it too large, and only that one must fail.
-      [replies, after, isChanged] =
+      [replies, after, isChanged, removal] =
         this.steps.length > CHECKED_MAX
-          ? [this.readsAlone(entry, call, tooLarge('value', change.bytesMax)), entry, false]
+          ? [this.readsAlone(entry, call, tooLarge('value', change.bytesMax)), entry, false, undefined]
           : applySteps(this.steps, entry, call, encoder);
       change = isChanged ? encoder.changeTo(after) : undefined;
     }
@@ -107,6 +107,7 @@ class RedisUpdate implements Update {
     if (leftBytes < 0) {
       const problem = tooLarge('reply', REPLY_BYTES_MAX);
       [replies, after, change, leftBytes] = [this.readsAlone(entry, call, problem), entry, undefined, REPLY_BYTES_MAX];
+      removal = undefined;
       written.fill('');
     }
     const texts = replies.map((reply, at) => {
@@ -121,6 +122,7 @@ class RedisUpdate implements Update {
     const [publications, shortReply] = [encodePublications(replies), shortReplyOf(texts)];
     return {
       change,
+      removal,
       pages,
       lifeMs,
       reply: encodeReplies(texts, publications, scriptStepsTaken() - stepsBefore),
@@ -160,19 +162,21 @@ export function applySteps(
   before: Entry | undefined,
   env: CallEnv,
   encoder?: ValueEncoder,
-): readonly [replies: readonly Reply[], after: Entry | undefined, isChanged: boolean] {
+): readonly [replies: readonly Reply[], after: Entry | undefined, isChanged: boolean, removal: Removal | undefined] {
   const { nowMs, bytesMax, defaultExpiresMs } = env;
   let entry = before;
   let isChanged = false;
+  let removal: Removal | undefined;
   const replies = steps.map(({ name, command, args }, index): Reply => {
     const seed = seedAt(env.seed, index);
     try {
       const call = { args, nowMs, seed, bytesMax, defaultExpiresMs };
-      const [reply, after, isTouched = after !== entry] = applyCommand(command, entry, call);
+      const [reply, after, isTouched = after !== entry, removed] = applyCommand(command, entry, call);
       checkMembers(entry, after, call);
       const change = after === entry ? undefined : encoder?.changeTo(withExpiry(after, defaultExpiresMs));
       if (change?.kind === 'too-large') throw new CommandError(tooLarge('value', change.bytesMax));
       isChanged ||= isTouched;
+      removal = widerRemoval(removal, removed);
       entry = withExpiry(after, defaultExpiresMs);
       return reply;
     } catch (error) {
@@ -182,5 +186,5 @@ export function applySteps(
       return new Failure(`ERR ${name} failed: ${messageOf(error)}`);
     }
   });
-  return [replies, entry, isChanged];
+  return [replies, entry, isChanged, removal];
 }

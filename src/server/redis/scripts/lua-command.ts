@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import type { Removal } from '../../../core/key-change.ts';
 import { MissingPages } from '../../../core/pages/page.ts';
 import { SMALL_MEMBERS_MAX } from '../../../features/collections/types/dictionary.ts';
 import { type Entry, NEVER, sizeOf } from '../../../features/collections/types/value.ts';
@@ -11,6 +12,7 @@ import {
   type KeyCommand,
   type Outcome,
   read,
+  widerRemoval,
   withExpiry,
   write,
 } from '../commands/command.ts';
@@ -93,8 +95,8 @@ export function runScript({ text, key, args, ...script }: Script, before: Entry 
   const seed = String(Math.floor(host.random() * 2 ** 32));
   const reply = decodeFromLua(runLimited(lua, [...keys, ...args, code, seed], keys.length, call.nowMs, host));
   const result = reply instanceof ScriptError ? failureOf(reply, text) : reply;
-  const { publications, entry, isChanged } = host;
-  return [publications.length === 0 ? result : new Publishing(publications, result), entry, isChanged];
+  const { publications, entry, isChanged, removal } = host;
+  return [publications.length === 0 ? result : new Publishing(publications, result), entry, isChanged, removal];
 }
 
 /** Returns the compile error, if there is one. Errors: as {@link runScript}. */
@@ -167,6 +169,7 @@ const WRONG_NUMBER = new Failure('ERR Wrong number of args calling Redis command
 
 class ScriptHost implements LuaHost {
   isChanged = false;
+  removal: Removal | undefined;
   /** The client's node publishes them, once the script has taken effect. Here it may run several times. */
   readonly publications: Publication[] = [];
   private publishedBytes = 0;
@@ -242,13 +245,14 @@ class ScriptHost implements LuaHost {
     this.machine.charge(stepsOfValue(name, this.entry));
     const { nowMs, bytesMax } = this.env;
     const call = { args, nowMs, seed: this.random(), bytesMax };
-    const [reply, after, isChanged = after !== this.entry] = applyCommand(command, this.entry, call);
+    const [reply, after, isChanged = after !== this.entry, removal] = applyCommand(command, this.entry, call);
     checkMembers(this.entry, after, call);
     if (after !== undefined && name !== 'LTRIM')
       this.machine.charge(STEPS_PER_REPLY_ITEM * Math.abs(membersIn(after) - membersIn(this.entry)));
     if (after !== this.entry && after?.value.type === 'string' && after.value.text.length > bytesMax)
       throw new CommandError(tooLarge('value', bytesMax));
     this.isChanged ||= isChanged;
+    this.removal = widerRemoval(this.removal, removal);
     this.entry = withExpiry(after, this.env.defaultExpiresMs ?? NEVER);
     // Charged before it is encoded: a reply may name a long field thousands of times.
     this.machine.charge(stepsOfReply(reply));

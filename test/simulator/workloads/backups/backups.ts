@@ -48,12 +48,14 @@ export class Backups implements Workload {
     if (rounds.length > 0) this.journal = journalOf(simulation, 'told');
     for (const round of rounds) simulation.later(round.atMs, () => this.advance(round, new Map()));
     const causes = new Causes(simulation);
-    if (simulation.plan.isFollowed)
-      for (const machine of simulation.machines) new Follower(simulation, machine, causes).keepPolling();
+    if (!simulation.plan.isFollowed) return;
+    simulation.marks.begin(this.journal);
+    for (const machine of simulation.machines) new Follower(simulation, machine, causes).keepPolling();
   }
 
   async finish(): Promise<void> {
     const { simulation, rounds, sets } = this;
+    simulation.marks.finish();
     if (rounds.length > 0 && !(await simulation.until(FINISH_MS, () => sets.length === rounds.length)))
       simulation.violated('backups', `some node could not be backed up within ${FINISH_MS} ms after healing`);
     for (const set of sets) if (simulation.violations.length === 0) await new RestoreDrill(simulation, set).run();

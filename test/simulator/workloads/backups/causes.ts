@@ -17,7 +17,7 @@ export class Causes {
 
   /** `actor`: the name under which the machine writes now. */
   note(machine: Machine, actor: Actor | undefined, { timestamp, change }: TimedChange): void {
-    if (timestamp === 0 || !('dots' in change) || change.kind === 'clock') return;
+    if (timestamp === 0 || !('dots' in change) || change.kind === 'clock' || change.kind === 'mark') return;
     for (const dot of change.dots) {
       const name = `${formatDot(dot)} of partition ${change.partition}`;
       const write = this.writes.get(name) ?? {};

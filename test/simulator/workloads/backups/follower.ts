@@ -1,8 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { Actor } from '../../../../src/core/causality/dot.ts';
 import type { ClusterState } from '../../../../src/core/cluster/cluster-state.ts';
 import type { ObjectKey, Partition } from '../../../../src/core/ids.ts';
 import { type Change, readChanges } from '../../../../src/features/backups/changes/change-format.ts';
 import { MetadataHistory } from '../../../../src/features/backups/changes/metadata-history.ts';
+import type { Block } from '../../../../src/features/backups/changes/poll.ts';
 import { StoreError } from '../../../../src/platform/contracts/errors.ts';
 import type { Store } from '../../../../src/platform/contracts/ports.ts';
 import { spliced } from '../../../../src/storage/splices.ts';
@@ -24,12 +26,14 @@ interface Copy {
 /**
  * Polls one node as `quorate backup --follow` does, through its stops, crashes and lost folders. While the node says that
  * it goes on from the last position, its changes must lead to the objects and the buckets that it has, and its timestamps
- * must make cuts.
+ * must make cuts. `./marks.ts` checks its marks.
  */
 export class Follower {
   private readonly copies = new Map<ObjectKey, Copy>();
   private history = new MetadataHistory();
   private after: string | undefined;
+  /** Since when the recording has had marks. */
+  private markedSinceMs: number | undefined;
   /** The life of the node that has yet to reply. */
   private askedLife: number | undefined;
 
@@ -52,6 +56,7 @@ export class Follower {
     const { node, store } = this.machine;
     if (node === undefined || store === undefined) return;
     try {
+      const askedMs = this.simulation.world.nowMs;
       const stored = this.objectsIn(store);
       const state = node.membership.view?.state;
       const poll = { follower: 'f', process: 'p', after: this.after, ageMs: 0 };
@@ -66,6 +71,7 @@ export class Follower {
           this.causes.note(this.machine, node.membership.servingState.actor, timed);
         }
       }
+      this.takeMarks(blocks, node.membership.servingState.actor, hasMore ? undefined : askedMs);
       if (hasMore) return;
       this.compare(stored);
       if (state !== undefined) this.compareBuckets(state);
@@ -76,7 +82,19 @@ export class Follower {
     }
   }
 
+  /** `completeMs`: the time up to which the follower now has all changes. */
+  private takeMarks(blocks: readonly Block[], actor: Actor | undefined, completeMs: number | undefined): void {
+    const { marks, world } = this.simulation;
+    const stamped = blocks.filter(({ timestamp }) => timestamp !== undefined);
+    const changes = stamped.flatMap((block) => readChanges(block.changes).map(({ change }) => change));
+    marks.take(this.machine, actor, changes);
+    if (stamped.length > 0) this.markedSinceMs ??= world.nowMs;
+    if (this.markedSinceMs !== undefined && completeMs !== undefined)
+      marks.covered(this.machine, this.markedSinceMs, completeMs);
+  }
+
   private beginAnew(): void {
+    this.markedSinceMs = undefined;
     this.copies.clear();
     this.history = new MetadataHistory();
     this.causes.forget(this.machine);

@@ -1,0 +1,121 @@
+import { type Actor, type Dot, sameDot } from '../../../core/causality/dot.ts';
+import type { Timestamp } from '../../../core/causality/timestamp.ts';
+import type { ObjectKey, Partition } from '../../../core/ids.ts';
+import type { ObjectChange } from '../../../platform/contracts/store-change.ts';
+import type { Mark } from './marks.ts';
+
+/** When a node has recorded something: by the cut clock, or 0 in a block without timestamps; and by the follower's. */
+export interface Recorded {
+  readonly timestamp: Timestamp;
+  readonly ms: number;
+}
+
+/** What clients have done to a key. The timestamps are those of the first such write, or Infinity. */
+export interface ClientWrites {
+  readonly deletedAt: number;
+  readonly changedAt: number;
+  readonly firstMs: number;
+  /** Legacy: a removal without a mark has found nothing, whether of the whole key or of a part. */
+  readonly hasRemoval: boolean;
+}
+
+export interface OwnWrite {
+  readonly dot: Dot;
+  timestamp: Timestamp;
+}
+
+type Unmarked = ObjectChange & Recorded;
+
+const NO_WRITES: ClientWrites = { deletedAt: Infinity, changedAt: Infinity, firstMs: Infinity, hasRemoval: false };
+
+/**
+ * Tells from the nodes' changes and marks (./marks.ts) who has written each key since a moment. It may get a change from
+ * several nodes, and several times.
+ *
+ * Dots decide what is since the moment, and not times: an owner that was down stores an early write much later.
+ */
+export class KeyWriters {
+  private readonly clients = new Map<ObjectKey, ClientWrites>();
+  private readonly own = new Map<ObjectKey, OwnWrite[]>();
+  /** The counters of the dots that do not count as changes by clients. */
+  private readonly marked = new Map<Partition, Map<Actor, Set<number>>>();
+  /** These count as changes by clients, unless another node's mark for them arrives. */
+  private readonly unmarked = new Map<ObjectKey, Unmarked[]>();
+  private settledMs = Number.NEGATIVE_INFINITY;
+
+  /** `undo`: the id of the undo whose writes are the own ones. Those of any other count as a client's. */
+  constructor(
+    private readonly hasSeen: (partition: Partition, dot: Dot) => boolean,
+    private readonly undo: string,
+  ) {}
+
+  /** Undefined if no client has written the key. */
+  clientWritesOf(key: ObjectKey): ClientWrites | undefined {
+    const changes = this.unmarked.get(key)?.filter((change) => this.isByClient(change)) ?? [];
+    return changes.reduce<ClientWrites | undefined>(withChange, this.clients.get(key));
+  }
+
+  ownWritesOf(key: ObjectKey): readonly Readonly<OwnWrite>[] {
+    return this.own.get(key) ?? [];
+  }
+
+  forgetOwnWrites(key: ObjectKey): void {
+    this.own.delete(key);
+  }
+
+  takeMark(mark: Mark, at: Recorded): void {
+    const { partition, key, dots, cause } = mark;
+    const [dot] = dots;
+    if (dot === undefined || dots.every((one) => this.hasSeen(partition, one))) return;
+    if (cause === 'delete') this.clients.set(key, withDelete(this.clients.get(key), at));
+    else if (mark.cause === 'undo' && mark.undo === this.undo) this.takeOwn(key, dot, at);
+    else if (cause !== 'upkeep') return void this.clients.set(key, withChange(this.clients.get(key), at));
+    this.exempt(partition, dots);
+  }
+
+  /** These dots are no changes since the moment. */
+  exempt(partition: Partition, dots: Iterable<Dot>): void {
+    const byActor = this.marked.get(partition) ?? new Map<Actor, Set<number>>();
+    this.marked.set(partition, byActor);
+    for (const { actor, counter } of dots) byActor.set(actor, (byActor.get(actor) ?? new Set<number>()).add(counter));
+  }
+
+  takeChange({ partition, key, dots }: ObjectChange, at: Recorded): void {
+    const change = { partition, key, dots, ...at };
+    if (!this.isByClient(change)) return;
+    if (at.ms <= this.settledMs) this.clients.set(key, withChange(this.clients.get(key), at));
+    else if (this.unmarked.get(key)?.push(change) === undefined) this.unmarked.set(key, [change]);
+  }
+
+  /** Legacy: a removal without a mark has no dot, so the caller must know that it came after the moment. */
+  takeRemoval(key: ObjectKey, at: Recorded): void {
+    this.clients.set(key, { ...withChange(this.clients.get(key), at), hasRemoval: true });
+  }
+
+  /** No further mark is expected for what was recorded by then. So those changes take no memory of their own. */
+  settle(ms: number): void {
+    this.settledMs = ms;
+    const waiting = [...this.unmarked.values()].flat();
+    this.unmarked.clear();
+    for (const change of waiting) this.takeChange(change, change);
+  }
+
+  private takeOwn(key: ObjectKey, dot: Dot, { timestamp }: Recorded): void {
+    const known = this.own.get(key)?.find((one) => sameDot(one.dot, dot));
+    if (known === undefined) this.own.set(key, [...this.ownWritesOf(key), { dot, timestamp }]);
+    else if (timestamp < known.timestamp) known.timestamp = timestamp;
+  }
+
+  private isByClient({ partition, dots }: ObjectChange): boolean {
+    const marked = this.marked.get(partition);
+    return dots.some((dot) => !marked?.get(dot.actor)?.has(dot.counter) && !this.hasSeen(partition, dot));
+  }
+}
+
+function withChange(writes = NO_WRITES, { timestamp, ms }: Recorded): ClientWrites {
+  return { ...writes, changedAt: Math.min(writes.changedAt, timestamp), firstMs: Math.min(writes.firstMs, ms) };
+}
+
+function withDelete(writes = NO_WRITES, { timestamp, ms }: Recorded): ClientWrites {
+  return { ...writes, deletedAt: Math.min(writes.deletedAt, timestamp), firstMs: Math.min(writes.firstMs, ms) };
+}
