@@ -1,9 +1,10 @@
 import { isDate } from 'node:util/types';
 import type { CountLevel, QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { nearestWord } from '../../core/text/nearest-word.ts';
+import { httpDate } from '../../platform/encoding/date-text.ts';
 import { badOption, type ClientError } from '../client-error.ts';
 import { checkDegrade, type DegradeOptions } from '../degrade/degrade-options.ts';
-import type { PostResult, ReadResult, Sibling } from '../values/results.ts';
+import type { MissingResult, PostResult, ReadResult, Sibling } from '../values/results.ts';
 
 export interface ClientOptions {
   /** The timeout of calls without `timeoutMs`, including all attempts. Default 65 s: longer than any server takes. */
@@ -123,10 +124,18 @@ export interface PostOptions extends PutOptions {
  */
 export function expiryIn(options: Pick<PutOptions, 'expires'>): string | undefined {
   const { expires } = options;
-  if (!isDate(expires)) return 'lastModified' in options ? undefined : expires;
+  if (!isDate(expires)) return 'lastModified' in options || hasKeptExpiry(options) ? undefined : expires;
   if (Number.isNaN(expires.getTime())) throw badOption('expires: expected a valid Date, not an Invalid Date');
   return expires.toISOString();
 }
+
+/** Whether `expires` is that of the result for an emptied set or map, and not one that a program has added to it. */
+const hasKeptExpiry = ({
+  kind,
+  expires,
+  expiresMs,
+}: Pick<PutOptions, 'expires'> & Partial<Omit<MissingResult, 'expires'>>): boolean =>
+  kind === 'missing' && expiresMs !== undefined && expires === httpDate(expiresMs);
 
 /** Without `ttl` and `expires`, the bucket's `ttl` applies. */
 export interface TouchOptions

@@ -147,6 +147,25 @@ it('update takes only the metadata of a result that is passed as options', async
   expect(await client.update('strict', 'page', () => 'last', read)).toMatchObject({ meta: { by: 'ann' } });
 });
 
+describe.each<[string, (key: string, options: object) => Promise<unknown>]>([
+  ['a put', (key, options) => client.put('plain', key, 'new', options)],
+  ['a put in a batch', (key, options) => inBatch({ ...options, op: 'put', key, value: 'new' }, 'plain')],
+])('%s with the result for an emptied set as options', (_, put) => {
+  it.each([
+    [{}, undefined],
+    [{ ttl: '2d' }, expect.any(String)],
+    [{ expires: '2099-01-01T00:00:00Z' }, 'Thu, 01 Jan 2099 00:00:00 GMT'],
+  ])('and %o does not take the expiry of that set', async (own, expires) => {
+    const key = newKey();
+    await client.set('plain', key).add('x', { ttl: '1h' });
+    await client.set('plain', key).remove('x');
+    const read = await client.get('plain', key);
+    expect(read).toMatchObject({ kind: 'missing', expires: expect.any(String) });
+    await put(key, { ...read, ...own });
+    expect({ expires: undefined, ...(await client.get('plain', key)) }).toMatchObject({ kind: 'value', expires });
+  });
+});
+
 it('a removal from a set uses the context that it is given', async () => {
   const tags = client.set('plain', 'tags');
   await tags.add('x');
