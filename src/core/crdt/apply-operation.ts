@@ -7,7 +7,7 @@ import { groupedBy } from '../lists.ts';
 import { valuesIn } from '../versions/sibling-stats.ts';
 import type { CrdtType } from '../versions/version.ts';
 import { recordOfAttempt } from './attempt-record.ts';
-import { effectiveEntries } from './deleted-expiry.ts';
+import { effectiveEntries, hasSparedExpiry } from './deleted-expiry.ts';
 import {
   type CrdtEntry,
   type DecodedEntries,
@@ -80,7 +80,7 @@ export function applyOperation(
   const ofValue = entries.filter((one) => one.type === type && isValueEntry(one));
   const change = new DeltaBuilder(type, { entries: ofValue, receipts }, ctx, expiryOfOperation(ctx));
   for (const step of steps) change.applyStep(step);
-  change.noteExpiry(onlyRemoves(operation));
+  change.noteExpiry(onlyRemoves(operation) && !hasSparedExpiry(siblings, type, ctx.nowMs));
   if (plainDots.length > 0) change.storeNevers(siblingsIn(effective, plainDots));
   change.noteReceipts(steps);
   change.noteRemovedSums(entries);
@@ -171,10 +171,10 @@ class DeltaBuilder {
     }
   }
 
-  /** Call it after all steps. */
+  /** Call it after all steps. `isRemoval`: the operation only removes, and ends no expiry that a delete has left. */
   noteExpiry(isRemoval: boolean): void {
     if (setsExpiry(this.expiry)) return this.addExpiryEntry(this.expiry);
-    if (this.covered.length + this.added.length === 0) return;
+    if (isRemoval && this.covered.length + this.added.length === 0) return;
     const copy = expiryToCopy(this.current);
     if (copy !== undefined) this.addExpiryEntry(copy);
     // This entry only records the beginning, as the sums of a counter do.
@@ -183,7 +183,12 @@ class DeltaBuilder {
 
   /** The "never" that a tombstone counts as depends on entries that the operation may replace (rule deletes-end-expiry). */
   storeNevers(nevers: readonly Sibling[]): void {
-    if (!setsExpiry(this.expiry)) for (const { version } of nevers) this.addVersion(version);
+    if (setsExpiry(this.expiry)) return;
+    for (const { version } of nevers) this.addVersion(version);
+    const setters = this.current.filter((one) => one.entry.kind === 'expiry' && setsExpiry(one));
+    const never = setters.find(({ sibling }) => nevers.includes(sibling));
+    // An entry that records an earlier beginning must stay (rule expiry-names-beginning).
+    if (never !== undefined) for (const one of setters) if (one.sinceMs >= never.sinceMs) this.cover(one);
   }
 
   /** A setter's entry replaces all earlier ones. One that keeps the expiry replaces only its like. */

@@ -7,8 +7,10 @@ import { NO_TIMESTAMP, timestampAt, timestampMs } from '../causality/timestamp.t
 import { outline } from '../reduction/outline.ts';
 import { visible } from '../reduction/reduction.ts';
 import { TIMEOUT_MS_MAX } from '../timeout.ts';
+import { mayExpire } from '../versions/encoded-version.ts';
 import { valuesIn } from '../versions/sibling-stats.ts';
 import type { CrdtType } from '../versions/version.ts';
+import { isExpiryEntry } from './entries.ts';
 import { mergedValues } from './merged-value.ts';
 
 const NEVER = Number.POSITIVE_INFINITY;
@@ -228,6 +230,18 @@ describe.each<CrdtType>(['counter', 'set', 'map'])(
         }),
         { numRuns: runs(90) },
       );
+    });
+
+    it('leaves no entry for the ttl once updates have ended it', () => {
+      const owners = new Owners(type);
+      const old = owners.copies[0].read();
+      owners.update(0, 0, LATER);
+      owners.delete(0, old);
+      for (const number of [1, 2]) owners.update(0, number);
+      owners.pass(TOMBSTONE_END_MS);
+      owners.cleanUp(0);
+      const expiring = owners.copies[0].siblings.filter((one) => isExpiryEntry(one) && mayExpire(one.version));
+      expect([owners.shownAt(0), owners.expiryAt(0), expiring]).toEqual([[0, 1, 2], NEVER, []]);
     });
 
     it('does not take back the end of a ttl at an owner that lacks the first delete', () => {

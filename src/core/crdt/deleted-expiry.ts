@@ -19,7 +19,7 @@ import { inOrder, NO_SIBLINGS, type Sibling, type Siblings } from '../causality/
 import { isCrdtEntry, isReceiptPage, isTombstone, mayExpire } from '../versions/encoded-version.ts';
 import type { IsStable } from '../versions/kind.ts';
 import { crdtEntriesIn, statsOf } from '../versions/sibling-stats.ts';
-import { timestampOf } from '../versions/version.ts';
+import { type CrdtType, timestampOf } from '../versions/version.ts';
 import {
   type DecodedEntry,
   decodeEntries,
@@ -57,6 +57,16 @@ export function effectiveEntries(siblings: Siblings): Siblings {
 
 /** Whether the key's tombstone must stay, because an expiry would apply to the next value without it. */
 export const hasDeletedExpiry = (siblings: Siblings): boolean => deletedExpiries(siblings).length > 0;
+
+/**
+ * Whether the value still expires only because a tombstone spares its updates without a `ttl`. Then a removal continues
+ * it too. Why not always? In a bucket with a `ttl`, only removals have none, and would make a value permanent.
+ */
+export const hasSparedExpiry = (siblings: Siblings, type: CrdtType, nowMs: number): boolean =>
+  deletedExpiries(siblings).some(
+    ({ value, setter, isContinued }) =>
+      setter.type === type && !isContinued && !value.every(setsExpiry) && !isValueExpired(value, nowMs),
+  );
 
 /**
  * The expiry that an update without a `ttl` would get in a key that shows no value: that of an emptied set or map.

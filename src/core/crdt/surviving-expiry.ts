@@ -10,7 +10,7 @@
 
 import { type Container, replaceCovered, versionOf } from '../causality/container.ts';
 import type { Dot } from '../causality/dot.ts';
-import { type DotSet, dotSetOf, isSubset, union } from '../causality/dot-set.ts';
+import { type DotSet, dotSetOf, hasDot, isSubset, union } from '../causality/dot-set.ts';
 import type { Sibling, Siblings } from '../causality/sibling-list.ts';
 import { isCrdtContentAt, isTombstone } from '../versions/encoded-version.ts';
 import { statsOf } from '../versions/sibling-stats.ts';
@@ -65,6 +65,12 @@ export function withSurvivingExpiry<Write extends CoveringWrite>(
   const siblings = replaceCovered(stored, causalClock, replaced, [...tombstones, ...copies]).siblings;
   return { ...write, stored: { ...stored, siblings }, dots: [...dots, ...copies.map((one) => one.dot)] };
 }
+
+/** Whether a write with this context would end an expiry, unless its owner first learns of the writes that it covers. */
+export const needsContextForExpiry = (before: Container, causalClock: DotSet, context: DotSet): boolean =>
+  statsOf(before.siblings).collectable.some(({ version }) => isExpiringEntry(version)) &&
+  !isSubset(context, union(causalClock, before.context)) &&
+  before.siblings.some(({ dot, version }) => !hasDot(context, dot) && isCrdtContentAt(version, 0));
 
 /** Most deletes leave nothing, and need not decode the value. */
 const mayLeaveExpiry = (before: Siblings, after: Siblings): boolean =>

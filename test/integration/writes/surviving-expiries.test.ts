@@ -2,11 +2,17 @@
 
 import { describe, expect, it } from 'vitest';
 import type { WriteRequest } from '../../../src/replication/coordinator/api.ts';
-import { HOUR_MS, operation, start } from '../../support/abandoned-attempts.ts';
-import { add, increment } from '../../support/crdts.ts';
+import { COPYING, HOUR_MS, operation, start } from '../../support/abandoned-attempts.ts';
+import { backupOf, restoreFolders } from '../../support/backups.ts';
+import { add, increment, remove as removal } from '../../support/crdts.ts';
+import { requestMethod } from '../../support/messages.ts';
 import { put, remove, valuesOf } from '../../support/requests.ts';
 
+type Started = Awaited<ReturnType<typeof start>>;
+
 const TTL_MS = 8000;
+/** The free space with which a node accepts only writes that add no data. */
+const FULL_DISK_BYTES = 8e6;
 
 describe.each([
   ['counter', (number: number) => increment(10 ** number), '110', '1110', '1000'],
@@ -16,10 +22,10 @@ describe.each([
   const update = (number: number, more: Partial<WriteRequest> = {}) => operation(type, step(number), more);
 
   /** The update 0 precedes the read, and 1 and 2 follow it. The update `expiring` has the `ttl`. */
-  async function afterUpdates({ expiring = 1, nodes = 3, isBehind = false } = {}) {
+  async function afterUpdates({ expiring = 1, nodes = 3, isBehind = false, ttlMs = TTL_MS } = {}) {
     const started = await start(nodes);
     const { cluster, other, call, readAt } = started;
-    const send = (number: number) => call(update(number, number === expiring ? { ttlMs: TTL_MS } : {}));
+    const send = (number: number) => call(update(number, number === expiring ? { ttlMs } : {}));
     await send(0);
     const { context } = await readAt(other, 'all');
     if (isBehind) started.cutOff();
@@ -73,6 +79,29 @@ describe.each([
       expect(await shown()).toEqual([[], undefined]);
     });
 
+    it('leaves the expiry if the disks are full', async () => {
+      const { cluster, call, shown, expiresMs, oldDelete } = await afterUpdates({ expiring });
+      for (const id of cluster.ids) cluster.disk(id).freeBytes = FULL_DISK_BYTES;
+      await cluster.pass(2100);
+      await expect(call(update(3))).rejects.toMatchObject({ code: 'disk-full' });
+      await call(oldDelete);
+      expect(await shown()).toEqual([[left], expiresMs]);
+      await cluster.pass(TTL_MS);
+      expect(await shown()).toEqual([[], undefined]);
+    });
+
+    it('leaves the expiry in a backup', async () => {
+      const { cluster, call, shown, expiresMs, oldDelete } = await afterUpdates({ expiring, ttlMs: 5 * TTL_MS });
+      await call(oldDelete);
+      const backups = [];
+      for (const id of cluster.ids) backups.push(await backupOf(cluster, id));
+      await restoreFolders(cluster, backups);
+      await cluster.start();
+      expect(await shown()).toEqual([[left], expiresMs]);
+      await cluster.pass(5 * TTL_MS);
+      expect(await shown()).toEqual([[], undefined]);
+    });
+
     it('ends the ttl with the next update that has none, and a second delete does not take that back', async () => {
       const { cluster, call, shown, oldDelete } = await afterUpdates({ expiring });
       for (const request of [oldDelete, update(3), oldDelete]) await call(request);
@@ -100,6 +129,88 @@ describe.each([
   );
 });
 
+describe('a delete with an old context at an owner that lacks writes', () => {
+  const members = (count: number) => Array.from({ length: count }, (_, i) => add(`member ${i}`));
+
+  /** The context is read before `tea` is added with a `ttl`, and `milk` without. */
+  async function contextBeforeTtl({ write, other, readAt }: Started) {
+    const { context } = await readAt(other, 2);
+    await write(other, operation('set', add('tea'), { ttlMs: TTL_MS }));
+    await write(other, operation('set', add('milk')));
+    return context;
+  }
+
+  it.each([
+    ['nothing', []],
+    ['a plain value', [put('k', 'plain', { w: 'all' })]],
+    ['a small set', [operation('set', members(1), { w: 'all' })]],
+    ['a large set', [operation('set', members(200), { w: 'all' })]],
+  ])('revives nothing if that owner has just returned with %s', async (held, earlier) => {
+    const started = await start();
+    const { cluster, stalled, other, write, firstAttempt, cutOff, withholdWrites, heal, read } = started;
+    for (const request of earlier) await write(other, request);
+    cutOff();
+    if (held === 'a plain value') await write(other, remove('k'));
+    for (const request of [operation('set', add('bread')), put('neighbour', 'x')]) await write(other, request);
+    const context = await contextBeforeTtl(started);
+    await cluster.pass(2 * TTL_MS);
+    withholdWrites();
+    for (const id of cluster.ids) if (id !== stalled) cluster.mend(stalled, id);
+    await cluster.pass(1500);
+    await write(stalled, firstAttempt(remove('k', { context, w: 1 })));
+    await heal();
+    expect(await read()).toEqual([]);
+  });
+
+  it.each(['other', 'third'] as const)(
+    'leaves the expiry if only the %s owner has a write of another key',
+    async (at) => {
+      const started = await start();
+      const { cluster, stalled, other, write, readAt, heal, read } = started;
+      await write(other, operation('set', add('bread'), { w: 'all' }));
+      await cluster.pass(5000);
+      cluster.loses = (from, _, message) => from === started[at] && COPYING.includes(requestMethod(message));
+      await write(started[at], put('neighbour', 'x', { w: 1 }));
+      const { context } = await readAt(stalled, 'all');
+      await write(stalled, operation('set', add('tea'), { ttlMs: TTL_MS }));
+      for (const request of [operation('set', add('milk')), remove('k', { context })]) await write(stalled, request);
+      await heal();
+      expect(await read()).toEqual(['["milk","tea"]']);
+      await cluster.pass(TTL_MS);
+      expect(await read()).toEqual([]);
+    },
+  );
+
+  it('succeeds on a full disk if that owner has missed a large plain value', async () => {
+    const { cluster, stalled, other, write, readAt, cutOff, withholdWrites, heal, read } = await start();
+    cutOff();
+    await write(other, put('k', 'x'.repeat(100_000)));
+    const { context } = await readAt(other, 2);
+    for (const id of cluster.ids) cluster.disk(id).freeBytes = FULL_DISK_BYTES;
+    await cluster.pass(2100);
+    withholdWrites();
+    for (const id of cluster.ids) if (id !== stalled) cluster.mend(stalled, id);
+    await cluster.pass(1500);
+    await write(stalled, remove('k', { context, w: 1 }));
+    await heal();
+    expect(await read()).toEqual([]);
+  });
+});
+
+it.each([
+  ['ends the ttl', undefined, ['["tea"]']],
+  ['leaves the ttl if every update had one, as in a bucket with a ttl', TTL_MS, []],
+])('a removal that follows a delete with an old context %s', async (_, ttlMs, expected) => {
+  const { cluster, other, call, readAt, read } = await start();
+  const { context } = await readAt(other, 'all');
+  await call(operation('set', add('tea'), { ttlMs: TTL_MS }));
+  await call(operation('set', add('milk'), ttlMs === undefined ? {} : { ttlMs }));
+  const oldDelete = remove('k', { context });
+  for (const request of [oldDelete, operation('set', removal('milk')), oldDelete]) await call(request);
+  await cluster.pass(TTL_MS);
+  expect(await read()).toEqual(expected);
+});
+
 it('a delete that has left an expiry leaves nothing after it', async () => {
   const { cluster, other, write, readAt, siblingsAt } = await start();
   await write(other, operation('set', add('tea'), { ttlMs: TTL_MS }));
@@ -114,7 +225,7 @@ it('a read of an emptied set shows the expiry that an addition would get', async
   const emptied = async (ttlMs: number) => {
     await call(operation('set', add('tea'), { ttlMs }));
     const [value] = (await readAt(other, 2)).siblings;
-    await call(operation('set', { kind: 'remove', field: '', member: 'tea' }));
+    await call(operation('set', removal('tea')));
     return value?.expiresMs;
   };
   const expiresMs = await emptied(TTL_MS);

@@ -155,8 +155,15 @@ export const ATTEMPT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'an owner that is behind deletes a counter, set or map without reading it',
     file: 'replication/coordinator/write/key-refresh.js',
-    find: '|| holdsCrdt(deps, write)',
+    find: '|| mayDeleteCrdt(deps, terms, write)',
     replace: '',
+    ...OLD_DELETES,
+  },
+  {
+    name: 'an owner that lacks writes of a context deletes without reading them',
+    file: 'replication/coordinator/write/key-refresh.js',
+    find: 'responsive < 2',
+    replace: 'true',
     ...OLD_DELETES,
   },
   {

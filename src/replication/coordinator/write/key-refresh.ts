@@ -5,6 +5,9 @@
  * operation would revive an expired value, and no merge could tell. So an owner that may be behind first reads the
  * summaries of a majority, and if they show writes that it lacks, their deltas or the whole key. Any owner does the
  * same before it rejects a write for the key's type.
+ *
+ * A delete with a context leaves the expiry only of the updates that its owner holds, and only if that has all writes of
+ * the context (rule deletes-leave-expiry). So it reads for either reason.
  */
 
 import { fill } from '../../../core/causality/container.ts';
@@ -13,6 +16,7 @@ import { type DotSet, dotsIn, EMPTY_DOTS, hasFloor, isSubset, subtract } from '.
 import type { HintedWrites } from '../../../core/causality/hinted-writes.ts';
 import { canMergeDelta } from '../../../core/causality/partial-container.ts';
 import { lwwUntil } from '../../../core/cluster/bucket-properties.ts';
+import { needsContextForExpiry } from '../../../core/crdt/surviving-expiry.ts';
 import type { NodeId } from '../../../core/ids.ts';
 import { hasCrdtEntries } from '../../../core/versions/encoded-version.ts';
 import { LWW_FOREVER } from '../../../core/versions/kind.ts';
@@ -21,6 +25,8 @@ import { declined, Rejection } from '../../../platform/rpc/transport/rejection.t
 import { SUSPECT_AFTER_MS } from '../../membership/failure-detection/failure-detector.ts';
 import { FETCH_DELTAS, readDeltasReply, writeDeltasRequest } from '../../replica/messages/fetch-deltas.ts';
 import type { WriteToStore } from '../../replica/writes/client-write.ts';
+import { mayEndCrdt } from '../../replica/writes/new-versions.ts';
+import type { ReplicateRequest } from '../../replica/writes/replicated-write.ts';
 import { askNodes } from '../driver/ask-nodes.ts';
 import { drive } from '../driver/driver.ts';
 import { type ReadDeps, readMerged } from '../read/eventual-reads.ts';
@@ -33,13 +39,19 @@ import { policyOf } from './write-policy.ts';
 
 export interface RefreshDeps extends StoreDeps, ReadDeps {}
 
-type RefreshReason = 'may be behind' | 'wrong type';
+type RefreshReason = 'may be behind' | 'lacks context' | 'wrong type';
 
 /** The share of a write's time that the refresh may take. Another owner, or the error, gets the rest. */
 const REFRESH_SHARE = 3 / 4;
 
+/** The share of each of the two reads for a context. The write goes on if they fail. */
+const CONTEXT_READ_SHARE = 1 / 4;
+
 /** One write, with its terms. */
 interface WriteAtOwner extends StoreTerms, PlacedWrite {}
+
+type MissedWrites = Pick<ReplicateRequest, 'container' | 'dots' | 'deltaClock'>;
+type KeyInView = Pick<WriteAtOwner, 'view' | 'write'>;
 
 /** Gets one call for each write of a lane, and then `ended`. An error means that the write was not stored. */
 export interface StoreListener<Write> {
@@ -84,18 +96,38 @@ export function storeLane<Write extends PlacedWrite>(
 }
 
 function reasonToRefreshFirst(deps: RefreshDeps, terms: StoreTerms, write: WriteToStore): RefreshReason | undefined {
-  const isDeleteWithContext = write.change.kind === 'delete' && write.context !== undefined && !write.isBlind;
-  if (!(concernsCrdt(write) || isDeleteWithContext) || terms.mode === 'repeat') return undefined;
-  if (!isOwner(deps, terms, write) || !mayBeBehind(deps, terms, write)) return undefined;
-  return concernsCrdt(write) || holdsCrdt(deps, write) ? 'may be behind' : undefined;
+  if (!(concernsCrdt(write) || coveredByClient(write)) || terms.mode === 'repeat') return undefined;
+  if (!isOwner(deps, terms, write)) return undefined;
+  if (mayBeBehindOnCrdt(deps, terms, write)) return 'may be behind';
+  return lacksContext(deps, write) ? 'lacks context' : undefined;
 }
 
+function mayBeBehindOnCrdt(deps: RefreshDeps, terms: StoreTerms, write: WriteToStore): boolean {
+  if (!(concernsCrdt(write) || write.change.kind === 'delete') || !mayBeBehind(deps, terms, write)) return false;
+  return concernsCrdt(write) || mayDeleteCrdt(deps, terms, write);
+}
+
+/** The context that the client of a put or delete has sent. */
+const coveredByClient = ({ change: { kind }, context, isBlind }: WriteToStore): DotSet | undefined =>
+  (kind === 'delete' || kind === 'put') && !isBlind ? context : undefined;
+
 /**
- * A delete leaves the expiry only of the updates that its owner holds (rule deletes-leave-expiry). A damaged record fails
- * the step that stores the write, which passes it on to another owner.
+ * False for the usual delete during an outage: that of a plain value which is still what its client has read. A damaged
+ * record fails the step that stores the write, which passes it on to another owner.
  */
-const holdsCrdt = ({ replicas }: RefreshDeps, { partition, key }: WriteToStore): boolean =>
-  tryStore(() => hasCrdtEntries(replicas.of(partition).container(key).siblings)) === true;
+function mayDeleteCrdt(deps: RefreshDeps, { view }: StoreTerms, write: WriteToStore): boolean {
+  const replica = deps.replicas.of(write.partition);
+  if (tryStore(() => mayEndCrdt(replica.container(write.key))) === true) return true;
+  return mayHaveMissed(deps, { view, write }, subtract(write.context ?? EMPTY_DOTS, replica.causalClock));
+}
+
+/** A context also names writes to other keys, so even an owner that is not behind can lack some. */
+function lacksContext({ replicas }: RefreshDeps, write: WriteToStore): boolean {
+  const context = coveredByClient(write);
+  const replica = replicas.of(write.partition);
+  if (context === undefined || isSubset(context, replica.causalClock)) return false;
+  return tryStore(() => needsContextForExpiry(replica.container(write.key), replica.causalClock, context)) === true;
+}
 
 /** Refreshes at most once for each reason. It takes a listener, so that no other write runs before the replication. */
 async function refreshAndStore<Write extends PlacedWrite>(
@@ -121,7 +153,9 @@ async function refreshAndStore<Write extends PlacedWrite>(
   let reply: StoreReply | RefreshReason = firstReason;
   try {
     while (typeof reply === 'string') {
-      await refresh(deps, channels, own, leftMs() * REFRESH_SHARE, reply).catch(rejectWrite);
+      if (reply !== 'lacks context')
+        await refresh(deps, channels, own, leftMs() * REFRESH_SHARE, reply).catch(rejectWrite);
+      if (lacksContext(deps, own.write)) await readContext(deps, own, leftMs() * CONTEXT_READ_SHARE);
       checkInTime(deps, leftMs());
       const step = new LocalStep(deps, terms, own.write);
       reply = reply === 'wrong type' ? step.store(own) : tryStoring(deps, terms, step, own);
@@ -183,7 +217,7 @@ function keepsUpWith(deps: RefreshDeps, { partition }: WriteToStore, owner: Node
 }
 
 /** Whether one of the writes that this node lacks may be more than in flight. */
-function mayHaveMissed(deps: RefreshDeps, { view, write }: WriteAtOwner, lacking: DotSet): boolean {
+function mayHaveMissed(deps: RefreshDeps, { view, write }: KeyInView, lacking: DotSet): boolean {
   const owners = view.servingOwnersOf(write.partition);
   return lacking.some(({ actor }) => {
     const coordinator = owners.find(({ number }) => number === actorMember(actor));
@@ -222,9 +256,31 @@ async function refresh(
     deltas !== undefined && canMergeDelta(deltas.container, dots, replicas.of(partition).causalClock)
       ? { container: deltas.container, dots, deltaClock: known }
       : { container: await readMerged(deps, { view, key, zone, quorum: majorityFor(write.w) }, leftMs()), dots: [] };
+  // A plain value is about to be deleted, and may not fit on a full disk.
+  const isPlain = !hasCrdtEntries(stored.siblings) && !hasCrdtEntries(missed.container.siblings);
+  if (!(isPlain && write.change.kind === 'delete')) mergeMissed(deps, message, missed);
+}
+
+/** A majority usually has the writes of a context. One that is in flight may be at a single owner. */
+async function readContext(deps: RefreshDeps, message: WriteAtOwner, timeoutMs: number): Promise<void> {
+  const { view, write, zone } = message;
+  const { contacts } = deps.plans.plan(view, write.partition, false);
+  const responsive = Math.min(view.state.n, contacts.filter(({ status }) => status === 'up').length);
+  for (const quorum of [majorityFor(write.w), { total: responsive, owners: 0 }]) {
+    if (responsive < 2 || !lacksContext(deps, write)) return;
+    try {
+      const container = await readMerged(deps, { view, key: write.key, zone, quorum }, Math.max(1, timeoutMs));
+      mergeMissed(deps, message, { container, dots: [] });
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+    }
+  }
+}
+
+function mergeMissed(deps: RefreshDeps, { view, write: { partition, key } }: KeyInView, missed: MissedWrites): void {
   const repair = { epoch: view.epoch, partition, key, writeBack: true, ...missed };
   deps.admit('replicate', repair);
-  replicas.merge(repair);
+  deps.replicas.merge(repair);
 }
 
 /** Undefined if no majority is in reach. */

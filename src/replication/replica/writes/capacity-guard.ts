@@ -5,7 +5,7 @@ import { visibleEntries } from '../../../core/crdt/crdt-kind.ts';
 import { effectiveEntries } from '../../../core/crdt/deleted-expiry.ts';
 import type { ObjectKey } from '../../../core/ids.ts';
 import { bytesIn, weightOfSiblings } from '../../../core/reduction/weight.ts';
-import { isRemoval, isTombstone } from '../../../core/versions/encoded-version.ts';
+import { isCrdtEntry, isRemoval, isTombstone } from '../../../core/versions/encoded-version.ts';
 import { contentBytes, crdtBytes, statsOf, valuesIn } from '../../../core/versions/sibling-stats.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { SpaceClaim, Store } from '../../../platform/contracts/ports.ts';
@@ -79,8 +79,9 @@ export class CapacityGuard {
    */
   checkDisk(before: Container, after: Container, growth: SpaceClaim = 'growing'): void {
     const { siblings } = after;
+    const { added } = difference(before.siblings, siblings);
     let addsVersion = false;
-    for (const { dot, version } of difference(before.siblings, siblings).added)
+    for (const { dot, version } of added)
       addsVersion ||= (!isTombstone(version) || isRemoval(version)) && !hasSibling(before, dot);
     const allBytes = siblings.length < LONG_LIST ? versionBytes(siblings) : statsOf(siblings).bytes;
     const bytes = allBytes + SIBLING_BYTES * siblings.length;
@@ -88,6 +89,9 @@ export class CapacityGuard {
     const claim = reducingClaim(before.siblings, after.siblings);
     // A delete must succeed on a full disk, even that of a counter, which adds a record of the removed sums.
     if ((claim !== undefined || !addsVersion) && contentBytes(after.siblings) === 0) return;
+    // So must one with an old context, which leaves a part of the value, and may write its expiry again.
+    const isDelete = added.some(({ version }) => isTombstone(version) && !isCrdtEntry(version));
+    if (isDelete && claim !== undefined && bytes <= SMALL_RECORD_BYTES) return;
     this.requireSpace(bytes, claim ?? growth);
   }
 

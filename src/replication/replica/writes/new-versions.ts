@@ -237,7 +237,7 @@ export class NewVersions {
 }
 
 /** Even an empty key may have a CRDT at another owner. Its delete needs a tombstone like a winner's (rule deletes-end-expiry). */
-const mayEndCrdt = (key: Container): boolean => hasCrdtEntries(key.siblings) || hasOnlyTombstones(key);
+export const mayEndCrdt = (key: Container): boolean => hasCrdtEntries(key.siblings) || hasOnlyTombstones(key);
 
 /** A time to live or an expiry time, as for `expiryTimeMs`. Undefined if the tombstone has nothing to keep. */
 function tombstoneLifeMs(receipts: readonly EncodedReceipt[], winnerRank: Timestamp | undefined): number | undefined {
