@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto';
+import { setMaxListeners } from 'node:events';
 import { rm } from 'node:fs/promises';
 import { setTimeout } from 'node:timers/promises';
 import { ClientError } from '../../client/client-error.ts';
@@ -42,7 +43,11 @@ export class TemporaryChain {
   static async begin(link: NodeLink, folder: string, { checksum32, signal }: Transfer): Promise<TemporaryChain> {
     const id = randomUUID();
     const { beginsAt } = await link.poll({ follower: id, isTemporary: true }, signal);
-    return new TemporaryChain(link, id, beginsAt, await ChainWriter.open(folder, checksum32));
+    const chain = new TemporaryChain(link, id, beginsAt, await ChainWriter.open(folder, checksum32));
+    // One listener for each member.
+    setMaxListeners(0, signal);
+    signal.addEventListener('abort', () => chain.stop.abort());
+    return chain;
   }
 
   get folder(): string {

@@ -25,12 +25,10 @@ export async function withBackups<T>(
   const [followed] = at === undefined ? folders.filter(isFollowerFolder) : folders;
   if (followed === undefined) return withOrdinary(folders, checksum32, work);
   if (folders.length > 1) throw new FatalError('expected only one folder, that of a continuous backup', EXIT.usage);
-  const wantedMs = at?.ms ?? Date.now();
-  const moments = await readMoments(new FolderReader(followed, checksum32), wantedMs);
-  const isLatest = at === undefined && (moments.latestMs ?? 0) < wantedMs;
+  const moments = await readMoments(new FolderReader(followed, checksum32), at?.ms ?? Date.now());
   const replay = new Replay(moments, checksum32, range && [range]);
   try {
-    return await work(await openMoment(replay, isLatest ? undefined : wantedMs));
+    return await work(await openMoment(replay, at?.ms));
   } finally {
     await replay.close();
   }

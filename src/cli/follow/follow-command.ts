@@ -9,7 +9,6 @@ import {
   FolderReader,
   writeDescription,
 } from '../../features/backups/folders/follower-folder.ts';
-import { Moments } from '../../features/backups/folders/moments.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import { loadHashes } from '../../platform/system/hash.ts';
 import { makeFolder } from '../../storage/disk.ts';
@@ -21,8 +20,8 @@ import type { UrlOptions } from '../remote-command.ts';
 import { say } from '../terminal.ts';
 import { FollowedCluster } from './followed-cluster.ts';
 import { Following } from './following.ts';
+import { DEFAULT_KEEP_MS, type KeepOptions, keepMsOf } from './keep-period.ts';
 import { Lease, LeaseLost } from './lease.ts';
-import { DEFAULT_KEEP_MS, type KeepOptions, keepMsOf } from './retention.ts';
 
 /** Up to twice this, so that two processes that have started together do not meet again. */
 const RETRY_MS = 400;
@@ -65,14 +64,16 @@ class Follower {
   async followWhileAlone(signal: AbortSignal): Promise<void> {
     const { reader, cluster } = this;
     const { folder, checksum32 } = reader;
-    const description = await this.describe();
-    const lease = new Lease(cluster, description.follower);
+    // While the folder is another process's, it may be in the middle of being mended.
+    const found = await this.describe().catch((error) => (this.isWaiting ? undefined : Promise.reject(error)));
+    const lease = new Lease(cluster, found?.follower ?? this.newId);
     let unlock: (() => Promise<void>) | undefined;
     try {
-      await lease.take();
+      await lease.take(signal);
+      // The other process may have created or changed the folder meanwhile.
+      const description = await this.describe();
+      if (description.follower !== lease.follower) return;
       unlock = await lock(folder, lease);
-      // The other process may have created the folder meanwhile.
-      if ((await this.describe()).follower !== description.follower) return;
       await writeDescription(folder, description);
       if (this.isWaiting) say('this process follows now');
       this.isWaiting = false;
@@ -92,9 +93,7 @@ class Follower {
   private async describe(): Promise<Description & { readonly keepMs: number }> {
     const { reader, cluster, options } = this;
     const found = await descriptionFor(reader.folder, cluster.creation);
-    const keepMs = found
-      ? keepMsOf(await Moments.read(reader), cluster.members, options)
-      : (options.keep ?? DEFAULT_KEEP_MS);
+    const keepMs = found ? await keepMsOf(reader, found.keepMs, options) : (options.keep ?? DEFAULT_KEEP_MS);
     return { format: FOLLOWER_FORMAT, follower: found?.follower ?? this.newId, cluster: cluster.creation, keepMs };
   }
 }

@@ -7,6 +7,7 @@ import { membersWithData } from '../backup/backup-coverage.ts';
 import { type Member, MemberAddresses, memberUrls } from '../backup/member-addresses.ts';
 import { NodeLink, type TimedReply } from '../backup/node-link.ts';
 import type { ClusterAddress } from '../cluster-address.ts';
+import { EXIT } from '../exit-codes.ts';
 import { clientOf } from '../remote-command.ts';
 
 /** While requests fail, the configuration and the secret are read again this often. */
@@ -43,7 +44,7 @@ export class FollowedCluster {
     return membersWithData(this.view.members);
   }
 
-  /** Keeps what it knows if no node responds. Errors: FatalError, if another cluster does. */
+  /** Keeps what it knows if no node responds. Errors: FatalError (2), if another cluster does. */
   async refresh(signal: AbortSignal): Promise<void> {
     if (this.hasFailed && performance.now() >= this.rereadMs + REREAD_MS) {
       [this.hasFailed, this.rereadMs] = [false, performance.now()];
@@ -52,7 +53,7 @@ export class FollowedCluster {
     }
     const view = await this.orKnown(this.client.cluster({ signal }), this.view);
     if (view.creation !== this.view.creation)
-      throw new FatalError('another cluster responds now: expected a new folder');
+      throw new FatalError('another cluster responds now: expected a new folder', EXIT.usage);
     this.view = view;
   }
 

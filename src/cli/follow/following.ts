@@ -94,7 +94,9 @@ export class Following {
 
   /** Apart from the polls for changes, which can take long. The node's follower says if it does not respond. */
   private async report(member: Member, signal: AbortSignal): Promise<void> {
-    const ageMs = this.latestMs === undefined ? undefined : Math.max(0, Date.now() - this.latestMs);
+    const sinceMs = Date.now() - (this.latestMs ?? Number.POSITIVE_INFINITY);
+    // A moment in the future is of before this clock was set back, and its age is unknown.
+    const ageMs = sinceMs < -POLL_MS ? undefined : Math.max(0, sinceMs);
     await this.context.lease.poll(member, { isProbe: true, ageMs }, signal).catch((error: unknown) => {
       if (!isNodeFailure(error)) throw error;
     });
@@ -110,7 +112,10 @@ export class Following {
       this.latestMs = moments.latestMs;
       await lease.confirm(signal);
       await removeOldChains(moments, cluster.members, keepMs);
-      for (const { summary } of moments.chains) if (summary.hasBase) await summary.saveIfDue();
+      for (const [index, { node, summary }] of moments.chains.entries()) {
+        const next = moments.chains[index + 1];
+        if (summary.hasBase) await summary.saveIfDue(next?.node === node && next.summary.hasBase);
+      }
       this.problem = undefined;
     } catch (error) {
       if (!(error instanceof FatalError)) throw error;

@@ -2,14 +2,14 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
 import { hasCode } from '../../client/client-error.ts';
 import { type Poll, TAKEOVER_MS } from '../../features/backups/changes/poll.ts';
-import { FatalError, messageOf } from '../../platform/contracts/errors.ts';
+import { messageOf } from '../../platform/contracts/errors.ts';
 import type { Member } from '../backup/member-addresses.ts';
 import type { TimedReply } from '../backup/node-link.ts';
 import { type FollowedCluster, isNodeFailure } from './followed-cluster.ts';
 
 /** The holder stops touching files before another process may begin to. */
 const VALID_MS = TAKEOVER_MS - 1000;
-/** A node that hangs must not keep a follower from starting or stopping. */
+/** Once one node has responded, the others get this long. One that hangs must not keep a follower from starting. */
 const ROUND_MS = 3000;
 const CHECK_MS = 100;
 
@@ -29,23 +29,28 @@ export class Lease {
   /** `follower`: the id of the folder. */
   constructor(
     private readonly cluster: FollowedCluster,
-    private readonly follower: string,
+    readonly follower: string,
   ) {}
 
-  /** Changes nothing at the nodes. Errors: LeaseLost, if another process has it, or no node responds. */
-  ask(): Promise<void> {
-    return this.round({ intent: 'ask' });
+  /** Errors: LeaseLost, if any process follows; ClientError or FatalError, if no node responds. */
+  requireFree(): Promise<void> {
+    return this.round({ intent: 'check' });
   }
 
-  /** Errors: as {@link Lease.ask}. */
-  async take(): Promise<void> {
-    await this.ask();
-    await this.round({});
+  /** Errors: LeaseLost, if another process has it, or no node responds; ClientError, without the right. */
+  async take(signal: AbortSignal): Promise<void> {
+    try {
+      await this.round({ intent: 'ask' }, signal);
+      await this.round({}, signal);
+    } catch (error) {
+      throw isNodeFailure(error) && !hasCode(error, 'forbidden') ? new LeaseLost(error.message) : error;
+    }
   }
 
+  /** Never fails: a node that is not told waits for the silence. */
   async leave(): Promise<void> {
     if (this.renewedMs === Number.NEGATIVE_INFINITY) return;
-    await Promise.allSettled(this.toAll({ intent: 'leave' }));
+    await this.round({ intent: 'leave' }, AbortSignal.timeout(ROUND_MS)).catch(() => {});
   }
 
   /** Call it before touching files. It waits if this process was paused or cut off, until a node has renewed the lease. */
@@ -68,20 +73,24 @@ export class Lease {
     }
   }
 
-  private async round(poll: Pick<Poll, 'intent'>): Promise<void> {
-    const outcomes = await Promise.allSettled(this.toAll(poll));
+  /** Polls all members. Errors: LeaseLost, if one refuses; that of a node, if none responds. */
+  private async round(poll: Pick<Poll, 'intent'>, signal?: AbortSignal): Promise<void> {
+    const late = new AbortController();
+    const end = (): void => late.abort();
+    signal?.addEventListener('abort', end);
+    let timer: NodeJS.Timeout | undefined;
+    const polls = this.cluster.members.map(async (member) => {
+      await this.poll(member, { ...poll, isProbe: true }, late.signal).catch((error: unknown) => {
+        if (!late.signal.aborted) throw error;
+      });
+      timer ??= globalThis.setTimeout(end, ROUND_MS);
+    });
+    const outcomes = await Promise.allSettled(polls);
+    clearTimeout(timer);
+    signal?.removeEventListener('abort', end);
+    signal?.throwIfAborted();
     const errors: unknown[] = outcomes.flatMap((outcome) => (outcome.status === 'rejected' ? [outcome.reason] : []));
     const decisive = errors.find((error) => !isNodeFailure(error));
-    if (decisive !== undefined) throw decisive;
-    if (errors.length < outcomes.length) return;
-    throw errors.find((error) => hasCode(error, 'forbidden')) ?? new LeaseLost(messageOf(errors[0]));
-  }
-
-  private toAll(poll: Pick<Poll, 'intent'>): readonly Promise<unknown>[] {
-    const stop = new AbortController();
-    const timer = globalThis.setTimeout(() => stop.abort(new FatalError('no node responds')), ROUND_MS);
-    const polls = this.cluster.members.map((member) => this.poll(member, { ...poll, isProbe: true }, stop.signal));
-    void Promise.allSettled(polls).then(() => clearTimeout(timer));
-    return polls;
+    if (decisive !== undefined || errors.length === outcomes.length) throw decisive ?? errors[0];
   }
 }

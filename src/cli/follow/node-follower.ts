@@ -36,8 +36,6 @@ const BASE_BACKOFF = { firstMs: 1000, maxMs: 300_000, jitter: [1, 2] } as const;
 interface Chain {
   readonly writer: ChainWriter;
   readonly beganMs: number;
-  /** Whether another process may have changed its files. */
-  isTouched?: true;
 }
 
 interface NewChain extends Chain {
@@ -132,7 +130,7 @@ export class NodeFollower {
   }
 
   private get needsChain(): boolean {
-    if (this.current === undefined || this.current.isTouched) return true;
+    if (this.current === undefined) return true;
     const { writer, beganMs } = this.current;
     const isLong = writer.bytes > Math.max(writer.baseBytes ?? 0, RENEWAL_BYTES_MIN);
     return isLong || Date.now() > beganMs + this.context.keepMs;
@@ -158,12 +156,10 @@ export class NodeFollower {
 
   private async dropBrokenChains(): Promise<void> {
     const { current, next, member } = this;
-    if (next !== undefined && (await next.writer.condition()) !== 'intact') await this.endNextChain('remove');
-    const condition = (await current?.writer.condition()) ?? 'intact';
-    if (current === undefined || condition === 'intact' || (condition === 'touched' && current.isTouched)) return;
+    if (next !== undefined && !(await next.writer.isIntact())) await this.endNextChain('remove');
+    if (current === undefined || (await current.writer.isIntact())) return;
     say(`files of ${current.writer.folder} were changed or removed: ${member.id} needs a new base`);
-    if (condition === 'touched') current.isTouched = true;
-    else await this.endCurrentChain();
+    await this.endCurrentChain();
   }
 
   private async beginAnew(position: string): Promise<void> {

@@ -49,7 +49,7 @@ async function requireNoFollower(lease: Lease): Promise<void> {
   for (const endMs = performance.now() + TAKEOVER_MS + RETRY_MS; ; await setTimeout(RETRY_MS)) {
     const isLast = performance.now() > endMs;
     try {
-      return await lease.ask();
+      return await lease.requireFree();
     } catch (error) {
       if (!(error instanceof LeaseLost)) throw error;
       if (isLast) throw new FatalError(`stop the follower first. ${error.message}`, EXIT.usage);

@@ -1,8 +1,11 @@
 /** What the folder of a continuous backup keeps, and what it costs. One real node. */
+
+import { once } from 'node:events';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
 import { compiled } from '../../support/child-process.ts';
 import { quorate } from '../../support/command-line.ts';
@@ -22,11 +25,17 @@ beforeEach(async () => {
 
 afterEach(() => cluster.remove());
 
+/** `quorate` with a wrong clock. */
+function shiftedProgram(shiftMs: number): string {
+  const main = join(cluster.folder, 'shifted.mjs');
+  const program = JSON.stringify(pathToFileURL(compiled('src/main.js')));
+  writeFileSync(main, `const { now } = Date; Date.now = () => now() + ${shiftMs}; await import(${program});`);
+  return main;
+}
+
 /** Leaves a chain of 20 days ago, and one of now. Returns whether the first can still be read. */
 async function followForWeeks(): Promise<() => Promise<boolean>> {
-  const main = join(cluster.folder, 'past.mjs');
-  const program = JSON.stringify(pathToFileURL(compiled('src/main.js')));
-  writeFileSync(main, `const { now } = Date; Date.now = () => now() - ${20 * DAY_MS}; await import(${program});`);
+  const main = shiftedProgram(-20 * DAY_MS);
   await cluster.start();
   await run('put', 'b', 'k', 'v');
   await follower.startWith(main, '--keep', '30d').covers(['n1']);
@@ -56,6 +65,44 @@ it('keeps its period, and deletes moments for a shorter one only with --yes', as
   expect(await isThere()).toBe(true);
   await restarted('--keep', '7d', '--yes');
   expect([await isThere(), readdirSync(join(follower.folder, 'n1'))]).toEqual([false, ['000002']]);
+});
+
+it('needs --yes for a period that is shorter than the chain that it goes on with', async () => {
+  await cluster.start();
+  await follower.start().covers(['n1']);
+  await follower.hasCovered(new Date(Date.now() + 11_000).toISOString());
+  await follower.kill('SIGTERM');
+  const stderr = expect.stringMatching(/--keep 10s .* which keeps 7d, would delete/);
+  expect(await follower.start('--keep', '10s').program.finish()).toMatchObject({ code: 2, stderr });
+});
+
+it('restores the newest data after the clock of its follower was set back', async () => {
+  await cluster.start();
+  await follower.start().covers(['n1']);
+  await run('put', 'b', 'before', 'v');
+  await follower.hasCovered(new Date(Date.now() + 6000).toISOString());
+  await follower.kill('SIGTERM');
+  const main = shiftedProgram(-5000);
+  follower.startWith(main);
+  await run('put', 'b', 'after', 'v');
+  const dump = async () =>
+    (await cluster.run(['dump', 'b', '--from', follower.folder], main).finish()).stdout.toString();
+  await expect.poll(dump).toContain('"after"');
+});
+
+it('follows a node whose own address swallows requests, through the address that it was given', async () => {
+  const silent = createServer(() => {}).listen(0, '127.0.0.1');
+  onTestFinished(() => void silent.close());
+  await once(silent, 'listening');
+  const { port } = silent.address() as AddressInfo;
+  const config = readFileSync(cluster.file, 'utf8');
+  writeFileSync(cluster.file, config.replace('data: n1', `data: n1, announce: '127.0.0.1:${port}'`));
+  await cluster.start();
+  const url = `localhost:${cluster.httpPort('n1')}`;
+  await expect
+    .poll(async () => (await quorate(['status', '--json', '--url', url])).stdout.toString())
+    .toContain('"internal"');
+  await cluster.says(cluster.run(['backup', follower.folder, '--follow', '--url', url]), /n1 is covered/);
 });
 
 it('asks for the period if a folder of an earlier release has kept more than the default', async () => {

@@ -58,6 +58,10 @@ const MENDED: Record<string, () => unknown> = {
   'overwrites the bases': inChains((chain) =>
     writeFileSync(join(chain, 'base/state/state.mdb'), Buffer.alloc(1 << 14), { flag: 'r+' }),
   ),
+  'overwrites a byte of the changes': async () => {
+    await follower.hasCovered(new Date((await write()).atMs + 2000).toISOString());
+    inChains((chain) => writeFileSync(join(chain, 'changes'), Buffer.of(255), { flag: 'r+' }))();
+  },
   'deletes the bases while the follower is stopped': () =>
     restartFollower(
       'SIGTERM',

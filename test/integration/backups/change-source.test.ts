@@ -108,17 +108,22 @@ it('sends the change of a bucket without the other buckets', async () => {
 describe('a second process', () => {
   const second = { process: 'second' };
 
-  it.each(['f', 'other'])('with the folder %s is refused until the first is silent', async (follower) => {
-    for (const intent of ['ask', 'leave', undefined] as const)
+  it.each([
+    ['f', TAKEOVER_MS],
+    ['other', 30_000],
+  ])('with the folder %s is refused until the first is silent', async (follower, silentMs) => {
+    for (const intent of ['ask', 'check', 'leave', undefined] as const)
       expect((await errorOf(ask({ ...second, follower, intent }))).code).toBe('conflict');
     await write('meanwhile');
-    await cluster.pass(TAKEOVER_MS);
+    await cluster.pass(silentMs);
     expect(await fetchChanges({ ...second, follower })).toMatchObject({ isNew: follower === 'other' });
     expect((await errorOf(ask())).code).toBe('conflict');
   });
 
-  it('takes over at once from one that has left, and claims nothing by asking', async () => {
+  it('takes over at once from one that has left, but only with its folder', async () => {
     await ask({ intent: 'leave' });
+    expect((await errorOf(ask({ ...second, follower: 'other' }))).code).toBe('conflict');
+    await ask({ ...second, follower: 'other', intent: 'check' });
     await ask({ process: 'third', intent: 'ask' });
     expect(await fetchChanges(second)).toMatchObject({ isNew: false });
   });

@@ -94,6 +94,7 @@ export class ChangeSource {
         retryable: false,
       });
     await this.expected.end(timeoutMs);
+    this.lease.clear();
     this.endFollowing();
   }
 

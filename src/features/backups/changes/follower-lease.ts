@@ -2,6 +2,9 @@ import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { Clock } from '../../../platform/contracts/ports.ts';
 import { type Poll, TAKEOVER_MS } from './poll.ts';
 
+/** A process with another folder waits this long, so that it does not take the backup from a follower that restarts. */
+const RESTART_MS = 30_000;
+
 interface Holder {
   readonly follower: string;
   /** Undefined: any process of that folder. */
@@ -20,16 +23,24 @@ export class FollowerLease {
     this.holder = { follower, process: undefined, heardMs: this.clock.monotonicMs() };
   }
 
+  clear(): void {
+    this.holder = undefined;
+  }
+
   /** Errors: conflict, while another process follows. Legacy: release 0.15.0 names only its folder. */
   take({ follower, process = follower, intent }: Poll): void {
     const { holder } = this;
     const heardMs = this.clock.monotonicMs();
-    const isHolder = holder?.process === undefined ? holder?.follower === follower : holder.process === process;
-    if (holder !== undefined && !isHolder && heardMs < holder.heardMs + TAKEOVER_MS) {
-      const folder = holder.follower === follower ? 'this folder, or a copy of it' : 'another folder';
-      throw new StoreError('conflict', `another process follows this node, with ${folder}`, { retryable: false });
+    if (holder !== undefined && holder.process !== process) {
+      const silentMs = heardMs - holder.heardMs;
+      const isOtherFolder = holder.follower !== follower && intent !== 'check';
+      if (isOtherFolder && silentMs < RESTART_MS)
+        throw refusal('another folder has the continuous backup of this node');
+      if (holder.process !== undefined && silentMs < TAKEOVER_MS) throw refusal('another process follows this node');
     }
     if (intent === undefined) this.holder = { follower, process, heardMs };
-    else if (intent === 'leave') this.holder = undefined;
+    else if (intent === 'leave' && holder?.process === process) this.reserveFor(follower);
   }
 }
+
+const refusal = (detail: string): StoreError => new StoreError('conflict', detail, { retryable: false });

@@ -5,7 +5,7 @@ import type { Timestamp } from '../../../core/causality/timestamp.ts';
 /** From this folder format on, nodes stamp their changes, and the cluster's state names the follower. */
 export const FIRST_WITH_CUTS = 11;
 
-/** After this silence of the follower, another process may take its place. */
+/** After this silence of the follower, another process with its folder may take its place. */
 export const TAKEOVER_MS = 5000;
 
 const ID = z.string().max(100);
@@ -23,9 +23,9 @@ export const POLL_FIELDS = {
   ...FIRST_POLL_FIELDS,
   process: ID.optional().describe('The id of the process that polls.'),
   intent: z
-    .enum(['ask', 'leave'])
+    .enum(['ask', 'check', 'leave'])
     .optional()
-    .describe('Whether the process only asks if it may follow, or has stopped. Default: it follows.'),
+    .describe('The process only asks if it may follow, checks that none does, or stops. Default: it follows.'),
   ageMs: z.number().min(0).optional().describe('The age of the newest moment that can be restored from the folder.'),
   isTemporary: z.boolean().optional().describe('Whether it records for one backup only, and is no follower.'),
 };

@@ -32,6 +32,8 @@ interface Progress {
 const VERSION = 1;
 /** No reader parses much more of a timeline than this, which takes about 20 minutes to write. */
 const UNSAVED_BYTES_MAX = 256 << 10;
+/** Less is read as fast as a summary. */
+const UNSAVED_AT_END_MAX = 16 << 10;
 const CHECKSUM_BYTES = 4;
 
 /**
@@ -42,6 +44,8 @@ const CHECKSUM_BYTES = 4;
 export class ChainSummary {
   /** Why the chain ends early, or covers nothing. */
   damage: string | undefined;
+  /** When it was last refreshed, on the monotonic clock. */
+  refreshedMs = Number.NEGATIVE_INFINITY;
   private progress: Progress = { stretches: [], beforeLast: CHAIN_START };
   private history = new MetadataHistory();
   private savedEnd = 0;
@@ -81,6 +85,7 @@ export class ChainSummary {
 
   /** A chain that is just being created or removed is empty. Errors: those of the operating system. */
   async refresh(): Promise<this> {
+    this.refreshedMs = performance.now();
     if (this.last === undefined) await this.load();
     if (!(await this.isStillTrue())) this.reset();
     const damage = await damageIn(() => this.readOn());
@@ -88,11 +93,11 @@ export class ChainSummary {
     return this;
   }
 
-  /** For the follower. Errors: FatalError. */
-  async saveIfDue(): Promise<void> {
+  /** For the follower. `hasEnded`: whether the chain will grow no more. Errors: FatalError. */
+  async saveIfDue(hasEnded: boolean): Promise<void> {
     const { progress, history } = this;
     const end = progress.last?.timelineEnd ?? 0;
-    if (end - this.savedEnd < UNSAVED_BYTES_MAX) return;
+    if (end - this.savedEnd < (hasEnded ? UNSAVED_AT_END_MAX : UNSAVED_BYTES_MAX)) return;
     const content = serialize({ version: VERSION, progress, metadata: history.saved });
     const checksum = Buffer.alloc(CHECKSUM_BYTES);
     checksum.writeUInt32LE(this.checksum32(content) >>> 0);

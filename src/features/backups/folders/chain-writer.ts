@@ -16,9 +16,6 @@ import {
 } from './chain-files.ts';
 import { stateFileOf } from './open-backups.ts';
 
-/** `touched`: a file has its place and size, but another process may have written to it. */
-export type ChainCondition = 'intact' | 'touched' | 'broken';
-
 const statOf = (path: string): Promise<BigIntStats | undefined> => stat(path, { bigint: true }).catch(() => undefined);
 const base64Of = (bytes: Uint8Array | undefined): string | undefined => bytes && bufferOf(bytes).toString('base64');
 
@@ -74,15 +71,14 @@ export class ChainWriter {
     await this.noteFiles();
   }
 
-  /** An open file can be written after its removal, so this looks at the paths, as a reader does. */
-  async condition(): Promise<ChainCondition> {
-    let condition: ChainCondition = 'intact';
+  /** False if another process has changed or removed a file. A removed file can still be written, so this uses the paths. */
+  async isIntact(): Promise<boolean> {
     for (const [path, known] of this.known) {
       const found = await statOf(path);
-      if (found === undefined || found.ino !== known?.ino || found.size !== known.size) return 'broken';
-      if (found.mtimeNs !== known.mtimeNs) condition = 'touched';
+      if (found === undefined || found.ino !== known?.ino) return false;
+      if (found.size !== known.size || found.mtimeNs !== known.mtimeNs) return false;
     }
-    return condition;
+    return true;
   }
 
   async close(): Promise<void> {

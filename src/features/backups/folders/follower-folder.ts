@@ -84,6 +84,10 @@ export interface NodeChain {
   readonly summary: ChainSummary;
 }
 
+/** Only a node's last chains grow, or have its newest moment. The others may be thousands, and are checked less often. */
+const GROWING_CHAINS = 2;
+const RECHECK_MS = 60_000;
+
 /** Reads the chains of a folder again and again, each time only what is new. */
 export class FolderReader {
   private summaries = new Map<string, ChainSummary>();
@@ -100,9 +104,11 @@ export class FolderReader {
     const chains: NodeChain[] = [];
     try {
       for (const node of await nodesIn(folder)) {
-        for (const chain of await chainsIn(join(folder, node))) {
+        const all = await chainsIn(join(folder, node));
+        for (const [index, chain] of all.entries()) {
           const summary = this.summaries.get(chain) ?? new ChainSummary(chain, checksum32);
-          chains.push({ node, summary: await summary.refresh() });
+          const isDue = index >= all.length - GROWING_CHAINS || performance.now() > summary.refreshedMs + RECHECK_MS;
+          chains.push({ node, summary: isDue ? await summary.refresh() : summary });
         }
       }
     } catch (error) {

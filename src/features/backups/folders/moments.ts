@@ -16,6 +16,11 @@ export interface NodeStretch extends Stretch, Pick<DescribedCopy, 'identity'> {
   readonly reachMs: number;
 }
 
+interface CoveredMoment {
+  readonly atMs: number;
+  readonly copies: readonly NodeStretch[];
+}
+
 /** A follower that runs is behind by less than this. */
 const FRESH_MS = 10_000;
 /** Once a majority is there, the other nodes get this long to arrive. */
@@ -31,6 +36,8 @@ export class Moments {
   private readonly stretches: readonly NodeStretch[];
   /** The times at which the coverage can change, in order. */
   private readonly bounds: readonly number[];
+  /** The newest moment that can be restored. */
+  readonly latestMs: number | undefined;
   private allSpans: readonly Span[] | undefined;
 
   private constructor(
@@ -40,10 +47,12 @@ export class Moments {
     readonly chains: readonly NodeChain[],
     /** When the reading began. */
     readonly readMs: number,
+    private readonly wantedMs: number,
   ) {
     this.damage = chains.flatMap(({ summary }) => summary.damage ?? []);
     this.stretches = linked(chains.filter(isOfItsNode));
     this.bounds = boundsOf(this.stretches);
+    this.latestMs = this.findLatest();
   }
 
   /** Waits if a running follower is about to cover `wantedMs`. Errors: FatalError. */
@@ -51,7 +60,7 @@ export class Moments {
     for (const endMs = Date.now() + FRESH_MS; ; await setTimeout(REREAD_MS)) {
       const startMs = Date.now();
       const { description, chains } = await reader.read();
-      const moments = new Moments(reader.folder, description, chains, startMs);
+      const moments = new Moments(reader.folder, description, chains, startMs, wantedMs);
       if (wantedMs > startMs || startMs >= endMs || !moments.isAboutToCover(wantedMs)) return moments;
     }
   }
@@ -67,12 +76,6 @@ export class Moments {
     }
     this.allSpans = spans;
     return spans;
-  }
-
-  /** The newest moment that can be restored. After the follower's clock was set back, older ones have later times. */
-  get latestMs(): number | undefined {
-    const endMs = Math.max(...this.nodeEnds.values());
-    return this.bounds.map(Math.floor).findLast((atMs) => atMs <= endMs && this.copiesAt(atMs) !== undefined);
   }
 
   /** Whether a follower has covered the last seconds. */
@@ -92,8 +95,8 @@ export class Moments {
   }
 
   /** The nodes' copies of a moment; by default, of the latest. Errors: FatalError (9), if it is not covered. */
-  require(atMs = this.latestMs): { readonly atMs: number; readonly copies: readonly NodeStretch[] } {
-    if (atMs === undefined) throw new FatalError(`${this.folder} covers no moment yet`, INCOMPLETE);
+  require(atMs?: number): CoveredMoment {
+    if (atMs === undefined) return this.requireLatest();
     const copies = this.copiesAt(atMs);
     if (copies !== undefined) return { atMs, copies };
     const before = this.spans.findLast(({ toMs }) => toMs < atMs);
@@ -101,6 +104,24 @@ export class Moments {
     const nearest = [before && lastMomentOf(before), after && firstMomentOf(after)].flatMap((one) => one ?? []);
     const advice = nearest.length === 0 ? 'It covers none yet' : `The nearest that it covers: ${nearest.join(' and ')}`;
     throw new FatalError(`${this.folder} does not cover ${isoDate(atMs)}. ${advice}`, INCOMPLETE);
+  }
+
+  /** If the reading has waited for a moment, more nodes may have that than the very latest. */
+  private requireLatest(): CoveredMoment {
+    const { latestMs = Number.NaN, wantedMs } = this;
+    for (const atMs of [Math.min(wantedMs, latestMs), latestMs]) {
+      const copies = this.latestCopiesAt(atMs);
+      if (copies !== undefined) return { atMs, copies };
+    }
+    throw new FatalError(`${this.folder} covers no moment yet`, INCOMPLETE);
+  }
+
+  /** After the follower's clock was set back, the stretches of nodes that it has not heard since have later times. */
+  private findLatest(): number | undefined {
+    const ends = [...this.nodeEnds.values()];
+    const fresh = ends.filter((toMs) => Math.abs(toMs - this.readMs) < FRESH_MS);
+    const endMs = Math.max(...(fresh.length > 0 ? fresh : ends));
+    return this.bounds.map(Math.floor).findLast((atMs) => atMs <= endMs && this.latestCopiesAt(atMs) !== undefined);
   }
 
   /** For each node, the end of the stretch that was recorded last. */
@@ -123,10 +144,23 @@ export class Moments {
   private copiesAt(atMs: number): readonly NodeStretch[] | undefined {
     const all = this.stretchesAt(atMs);
     // The follower's clock was set back, so this time names two moments.
-    if (new Set(all.map(({ identity }) => identity.node)).size < all.length) return undefined;
-    const copies = ofCurrentMembers(reaching(all, atMs));
-    return copies.length > 0 && votesOf(copies).every((votes) => votes > 0) ? copies : undefined;
+    return lastOfEachNode(all).length < all.length ? undefined : covering(all, atMs);
   }
+
+  /** Of two moments with this time, the later one. */
+  private latestCopiesAt(atMs: number): readonly NodeStretch[] | undefined {
+    return covering(lastOfEachNode(this.stretchesAt(atMs)), atMs);
+  }
+}
+
+const lastOfEachNode = (stretches: readonly NodeStretch[]): readonly NodeStretch[] => [
+  ...new Map(stretches.map((stretch) => [stretch.identity.node, stretch])).values(),
+];
+
+/** Undefined unless they have every write that a majority had acknowledged. */
+function covering(stretches: readonly NodeStretch[], atMs: number): readonly NodeStretch[] | undefined {
+  const copies = ofCurrentMembers(reaching(stretches, atMs));
+  return copies.length > 0 && votesOf(copies).every((votes) => votes > 0) ? copies : undefined;
 }
 
 export const firstMomentOf = ({ fromMs }: Span): string => isoDate(Math.floor(fromMs) + 1);
