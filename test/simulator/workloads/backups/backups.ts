@@ -47,8 +47,8 @@ export class Backups implements Workload {
     const { simulation, rounds } = this;
     if (rounds.length > 0) this.journal = journalOf(simulation, 'told');
     for (const round of rounds) simulation.later(round.atMs, () => this.advance(round, new Map()));
-    const causes = new Causes(simulation);
     if (!simulation.plan.isFollowed) return;
+    const causes = new Causes(simulation);
     simulation.marks.begin(this.journal);
     for (const machine of simulation.machines) new Follower(simulation, machine, causes).keepPolling();
   }

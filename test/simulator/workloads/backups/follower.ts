@@ -68,7 +68,7 @@ export class Follower {
         if (metadataChange !== undefined) this.history.takeChange(metadataChange);
         for (const timed of readChanges(changes)) {
           this.take(timed.change);
-          this.causes.note(this.machine, node.membership.servingState.actor, timed);
+          this.causes.note(this.machine, timed);
         }
       }
       this.takeMarks(blocks, node.membership.servingState.actor, hasMore ? undefined : askedMs);
@@ -97,7 +97,7 @@ export class Follower {
     this.markedSinceMs = undefined;
     this.copies.clear();
     this.history = new MetadataHistory();
-    this.causes.forget(this.machine);
+    this.causes.onRecordingBegun(this.machine);
   }
 
   /** The poll has begun a block with this state, unless the last one had it already. */
