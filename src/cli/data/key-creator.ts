@@ -25,6 +25,7 @@ export class KeyCreator {
     private readonly options: BatchOptions,
     private readonly r: BatchOptions['r'],
     private readonly retries: BulkRetries,
+    private readonly newIdempotencyKey: () => string = randomUUID,
   ) {}
 
   /** False if the key has a value, which stays as it is. Errors: ClientError. */
@@ -44,7 +45,7 @@ export class KeyCreator {
    * Writes with the context of a read. False if that condition has failed. `operationKey`: the idempotency key, if the
    * write is an operation. Errors: ClientError.
    */
-  async write(key: NamedKey, context: string, operationKey: string = randomUUID()): Promise<boolean> {
+  async write(key: NamedKey, context: string, operationKey = this.newIdempotencyKey()): Promise<boolean> {
     try {
       if (key.merged === undefined) await this.putAll(key, key.versions, context);
       else await this.operate(key, key.merged, context, operationKey);
@@ -72,7 +73,15 @@ export class KeyCreator {
     // There, a second sibling would fail on the first, as if a client had written the key.
     const fitting = isOfLinearizable(context) ? versions.slice(0, 1) : versions;
     for (const { value, contentType, meta, ttl, expires } of fitting) {
-      const options = { ...this.options, context, contentType, meta, ttl, expires, idempotencyKey: randomUUID() };
+      const options = {
+        ...this.options,
+        context,
+        contentType,
+        meta,
+        ttl,
+        expires,
+        idempotencyKey: this.newIdempotencyKey(),
+      };
       await this.retries.run(name, () => this.client.put(this.bucket, key, value, options));
     }
   }

@@ -26,6 +26,7 @@ export class PieceWrites {
     private readonly bucket: string,
     private readonly options: BatchOptions,
     private readonly ifAbsent: boolean,
+    private readonly newIdempotencyKey: () => string = randomUUID,
   ) {}
 
   /**
@@ -43,7 +44,7 @@ export class PieceWrites {
     const ifMatch = this.etags.get(key);
     const ifAbsent = this.ifAbsent && ifMatch === undefined;
     const condition = ifMatch === undefined ? { ifAbsent } : { ifMatch };
-    const options = { w, timeoutMs, ttl, expires, ...condition, idempotencyKey: randomUUID() };
+    const options = { w, timeoutMs, ttl, expires, ...condition, idempotencyKey: this.newIdempotencyKey() };
     return async () => {
       try {
         const { etag } = await (number === 1 ? collection.replace(piece, options) : collection.add(piece, options));

@@ -6,8 +6,8 @@ import { PRIVATE_FILE } from '../../features/backups/folders/chain-files.ts';
 import { PRIVATE_FOLDER } from '../../storage/disk.ts';
 
 /**
- * Marks the keys that take several writes, for as long as those are incomplete. So a repeated undo can tell its own
- * partial write from that of a client. A mark is an empty file in the follower's folder.
+ * Notes the keys that take several writes, for as long as those are incomplete. So a repeated undo can tell its own
+ * partial write from that of a client. A note is an empty file in the follower's folder.
  */
 export class BegunKeys {
   private readonly folder: string;
@@ -33,13 +33,13 @@ export class BegunKeys {
     if (this.has(key)) await rm(join(this.folder, this.idOf(key)));
   }
 
-  /** The mark stays if `write` fails. */
+  /** The note stays if `write` fails. */
   async during<Result>(key: string, write: () => Promise<Result>): Promise<Result> {
-    const mark = join(this.folder, this.idOf(key));
+    const note = join(this.folder, this.idOf(key));
     await mkdir(this.folder, { recursive: true, mode: PRIVATE_FOLDER });
-    await writeFile(mark, '', { mode: PRIVATE_FILE });
+    await writeFile(note, '', { mode: PRIVATE_FILE });
     const result = await write();
-    await rm(mark);
+    await rm(note);
     return result;
   }
 }

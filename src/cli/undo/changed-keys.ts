@@ -1,11 +1,12 @@
 import { deletionOf } from '../../core/cluster/bucket-deletion.ts';
-import { bucketOf, compareKeys, type ObjectKey } from '../../core/ids.ts';
+import { bucketOf, compareKeys, type ObjectKey, type Partition } from '../../core/ids.ts';
 import type { KeyRange } from '../../core/key-range.ts';
 import type { BackedUpKey, BackedUpKeys } from '../../features/backups/backed-up-keys.ts';
 import type { SiblingView } from '../../replication/coordinator/api.ts';
 
 /** A key at two moments. Undefined: it had no value. */
 export interface ChangedKey {
+  readonly partition: Partition;
   readonly key: ObjectKey;
   readonly before: BackedUpKey | undefined;
   readonly after: BackedUpKey | undefined;
@@ -32,10 +33,10 @@ export function* changedKeys(
   let [a, b] = [earlier.next().value, later.next().value];
   let group = { compared: 0, changed: [] as ChangedKey[], bytes: 0 };
   for (let first = a ?? b; first !== undefined; first = a ?? b) {
-    const key = b !== undefined && compareKeys(b.key, first.key) < 0 ? b.key : first.key;
+    const { partition, key } = b !== undefined && compareKeys(b.key, first.key) < 0 ? b : first;
     const [before, after] = [a?.key === key ? a : undefined, b?.key === key ? b : undefined];
     if (!areSame(before?.siblings ?? [], after?.siblings ?? [])) {
-      group.changed.push({ key, before, after });
+      group.changed.push({ partition, key, before, after });
       group.bytes += bytesOf(before) + bytesOf(after);
     }
     if (before !== undefined) a = earlier.next().value;

@@ -1,15 +1,15 @@
-import { BulkRetries } from '../../client/many-keys/bulk-retries.ts';
+import type { BulkRetries } from '../../client/many-keys/bulk-retries.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
-import { formatDot } from '../../core/causality/dot.ts';
 import { keyOf } from '../../core/ids.ts';
 import type { BackedUpKey } from '../../features/backups/backed-up-keys.ts';
+import { typeOf } from '../../features/collections/types/stored-value.ts';
+import type { SiblingView } from '../../replication/coordinator/api.ts';
 import type { ClusterClock } from '../data/cluster-clock.ts';
-import { reportDelay } from '../data/key-errors.ts';
 import type { BegunKeys } from './begun-keys.ts';
 import type { ChangedKey } from './changed-keys.ts';
-import { KeyWrites, type Way, wayBetween } from './key-writes.ts';
+import { type KeyWrites, type Way, wayBetween } from './key-writes.ts';
 import type { LaterWrites } from './later-writes.ts';
-import { areEqual, comparePieces, type LiveKey, readLive, valuesOf } from './live-key.ts';
+import { areEqual, comparePieces, hasVersion, type LiveKey, readLive, valuesOf } from './live-key.ts';
 
 /** Why a key is left alone. */
 export type Reason = 'changed' | 'expired' | 'gap' | 'excepted';
@@ -27,18 +27,15 @@ export interface KeyPlan {
 
 /** Decides what becomes of a key. Each write has the context of the read that has found the key unchanged. */
 export class KeyUndo {
-  private readonly retries = new BulkRetries(reportDelay);
-  private readonly writes: KeyWrites;
-
   constructor(
     private readonly client: QuorateClient,
     private readonly bucket: string,
     private readonly later: LaterWrites,
     private readonly begun: BegunKeys,
     private readonly clock: ClusterClock,
-  ) {
-    this.writes = new KeyWrites(client, bucket, begun, this.retries);
-  }
+    private readonly writes: KeyWrites,
+    private readonly retries: BulkRetries,
+  ) {}
 
   /** Undefined if the key has merely expired. Errors: ClientError. */
   async plan(changed: ChangedKey): Promise<KeyPlan | undefined> {
@@ -75,23 +72,32 @@ export class KeyUndo {
     return values.every((value) => all.includes(value)) ? 'first' : 'others';
   }
 
-  private reasonToLeave({ key, after }: ChangedKey, live: LiveKey, bad: BackedUpKey | undefined): Reason | undefined {
+  private reasonToLeave(changed: ChangedKey, live: LiveKey, bad: BackedUpKey | undefined): Reason | undefined {
     const [first] = bad?.siblings ?? [];
-    const writtenMs = this.later.keys.get(key);
-    if (first === undefined) {
-      // In a linearizable bucket, an expiry is a delete.
-      const [expired] = after?.siblings.filter(({ fencingToken }) => fencingToken !== undefined) ?? [];
-      const isWritten = writtenMs === 0 || this.clock.fromOwn(writtenMs ?? Infinity) < (expired?.expiresMs ?? Infinity);
-      if (live.values.length > 0 || isWritten) return 'changed';
-      return this.later.isComplete ? undefined : 'gap';
-    }
-    const isUnchanged =
-      first.fencingToken === undefined
-        ? writtenMs === undefined && areEqual(live.values, valuesOf(bad))
-        : live.etag?.endsWith(`-${formatDot(first.dot)}"`) === true && live.expiresMs === first.expiresMs;
-    return isUnchanged ? undefined : 'changed';
+    const isSame =
+      first?.fencingToken === undefined
+        ? areEqual(live.values, valuesOf(bad))
+        : hasVersion(live, first.dot) && live.expiresMs === first.expiresMs;
+    if (!isSame || this.isWritten(changed, first)) return 'changed';
+    // A removal that has found nothing shows only in the folder.
+    const mayLackRemoved = changed.before !== undefined && (first === undefined || hasMembers(first));
+    return mayLackRemoved && !this.later.isCompleteFor(changed.partition) ? 'gap' : undefined;
+  }
+
+  /** Whether a client has written a key that looks as it did at `--until`. `bad`: its value, unless it is missing. */
+  private isWritten({ key, after }: ChangedKey, bad: SiblingView | undefined): boolean {
+    const writes = this.later.writers.clientWritesOf(key);
+    const [last] = after?.siblings ?? [];
+    if (writes === undefined || last?.fencingToken === undefined) return writes !== undefined;
+    // Every write to a linearizable key changes its ETag, except the removal of a missing member.
+    if (bad !== undefined) return writes.evidence === 'declared' && hasMembers(bad);
+    // Legacy: without marks, the tombstone of an expiry looks like that of a delete.
+    return writes.evidence !== 'tombstones' || this.clock.fromOwn(writes.firstMs) < (last.expiresMs ?? Infinity);
   }
 }
+
+const hasMembers = ({ merged, contentType }: SiblingView): boolean =>
+  merged === undefined ? typeOf(contentType) !== 'string' : merged.type !== 'counter';
 
 function unexpired(found: BackedUpKey | undefined, nowMs: number): BackedUpKey | undefined {
   const siblings = found?.siblings.filter(({ expiresMs = Infinity }) => expiresMs > nowMs) ?? [];

@@ -1,10 +1,11 @@
-import { randomUUID } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
 import { hasCode } from '../../client/client-error.ts';
 import { BULK_TIMEOUT_MS, type BulkRetries } from '../../client/many-keys/bulk-retries.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 import { fieldsOf } from '../../client/requests/response.ts';
 import { parseExact, stringifyExact } from '../../core/text/exact-json.ts';
 import type { BackedUpKey } from '../../features/backups/backed-up-keys.ts';
+import { idempotencyKeyOfUndo, UNDO_ID_DIGITS } from '../../features/backups/changes/marks.ts';
 import { entryOf, piecesOf } from '../data/dump-from-backup.ts';
 import { KeyCreator } from '../data/key-creator.ts';
 import { PieceWrites } from '../data/piece-writes.ts';
@@ -37,6 +38,10 @@ export function wayBetween(bad: BackedUpKey | undefined, wanted: BackedUpKey): W
 const creationOf = (found: BackedUpKey | undefined): object =>
   fieldsOf(parseExact(found?.siblings[0]?.merged?.operation ?? '{}'));
 
+/** The same for each repetition of an undo. */
+export const undoIdOf = (sinceMs: number, untilMs: number): string =>
+  createHash('sha256').update(`${sinceMs} ${untilMs}`).digest('hex').slice(0, UNDO_ID_DIGITS);
+
 const WRITES = { w: 'quorum', timeoutMs: BULK_TIMEOUT_MS } as const;
 
 /**
@@ -45,14 +50,17 @@ const WRITES = { w: 'quorum', timeoutMs: BULK_TIMEOUT_MS } as const;
  */
 export class KeyWrites {
   private readonly creator: KeyCreator;
+  private readonly newIdempotencyKey = (): string => idempotencyKeyOfUndo(this.undo, randomUUID());
 
+  /** `undo`: the id by which the nodes mark these writes. */
   constructor(
     private readonly client: QuorateClient,
     private readonly bucket: string,
     private readonly begun: BegunKeys,
     private readonly retries: BulkRetries,
+    private readonly undo: string,
   ) {
-    this.creator = new KeyCreator(client, bucket, WRITES, 'quorum', retries);
+    this.creator = new KeyCreator(client, bucket, WRITES, 'quorum', retries, this.newIdempotencyKey);
   }
 
   async putBack(key: string, way: Way, live: LiveKey): Promise<boolean> {
@@ -66,7 +74,7 @@ export class KeyWrites {
   }
 
   async remove(key: string, { context }: LiveKey): Promise<boolean> {
-    const options = { ...WRITES, context, idempotencyKey: randomUUID() };
+    const options = { ...WRITES, context, idempotencyKey: this.newIdempotencyKey() };
     try {
       await this.retries.run(key, () => this.client.delete(this.bucket, key, options));
       return true;
@@ -91,7 +99,7 @@ export class KeyWrites {
     const { merged, name } = line;
     if (merged === undefined) return this.creator.write(line, context);
     for (const [index, operation] of [...way.operations.entries()].slice(way.applied)) {
-      const idempotencyKey = this.begun.idOf(`${name}\0${index}`);
+      const idempotencyKey = idempotencyKeyOfUndo(this.undo, this.begun.idOf(`${name}\0${index}`));
       if (!(await this.creator.write({ ...line, merged: { ...merged, operation } }, context, idempotencyKey)))
         return false;
     }
@@ -99,7 +107,7 @@ export class KeyWrites {
   }
 
   private async putPieces(key: string, wanted: BackedUpKey, { etag }: LiveKey): Promise<boolean> {
-    const writes = new PieceWrites(this.client, this.bucket, WRITES, true);
+    const writes = new PieceWrites(this.client, this.bucket, WRITES, true, this.newIdempotencyKey);
     if (etag !== undefined) writes.expect(key, etag);
     const pieces = piecesOf(wanted);
     for (let [piece, number] = [pieces.next().value, 1]; piece !== undefined; number++) {

@@ -1,10 +1,12 @@
 /** A key in the running cluster, and how it compares with the key in a backup. */
+
 import { hasCode } from '../../client/client-error.ts';
 import { BULK_TIMEOUT_MS } from '../../client/many-keys/bulk-retries.ts';
 import { checkComplete, type ListedEntry } from '../../client/many-keys/listing.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 import { type Content, siblingsOf } from '../../client/values/results.ts';
 import { bufferOf } from '../../core/bytes.ts';
+import { type Dot, formatDot } from '../../core/causality/dot.ts';
 import type { BackedUpKey } from '../../features/backups/backed-up-keys.ts';
 import { siblingJson } from '../../keys/sibling-json.ts';
 import { isoDate } from '../../platform/encoding/date-text.ts';
@@ -28,11 +30,11 @@ const TOO_LARGE = 'too large';
 
 const READS = { r: 'quorum', timeoutMs: BULK_TIMEOUT_MS } as const;
 
-/** Errors: ClientError. */
-export async function readLive(client: QuorateClient, bucket: string, key: string): Promise<LiveKey> {
+/** With `dot`, it has only that sibling, and so has its context. Errors: ClientError. */
+export async function readLive(client: QuorateClient, bucket: string, key: string, dot?: string): Promise<LiveKey> {
   try {
     // To a fallback, every key is missing.
-    const found = await client.get(bucket, key, { ...READS, sloppy: false });
+    const found = await client.get(bucket, key, { ...READS, sloppy: false, dot });
     const { context, etag } = found;
     if (found.kind === 'value') {
       const { value, contentType, meta, expiresMs } = found;
@@ -79,6 +81,9 @@ export const valuesOf = (found: BackedUpKey | undefined): readonly string[] =>
 /** The values as a client would have read them. */
 export const contentsOf = (found: BackedUpKey | undefined): readonly ExpiringContent[] =>
   siblingsOf(found?.siblings.map(siblingJson) ?? [], { status: 200, isWrite: false }, '');
+
+/** Only for a linearizable key. */
+export const hasVersion = ({ etag }: LiveKey, dot: Dot): boolean => etag?.endsWith(`-${formatDot(dot)}"`) === true;
 
 export const areEqual = (a: readonly string[], b: readonly string[]): boolean =>
   a.length === b.length && a.every((text, index) => text === b[index]);

@@ -1,5 +1,5 @@
 import { bucketPath } from '../../client/calls/object-path.ts';
-import { earlierKey, type KeyRange, laterKey, prefixRanges } from '../../core/key-range.ts';
+import { prefixRanges } from '../../core/key-range.ts';
 import { BackedUpKeys } from '../../features/backups/backed-up-keys.ts';
 import { describeFolder, FolderReader } from '../../features/backups/folders/follower-folder.ts';
 import { Replay } from '../../features/backups/folders/replay.ts';
@@ -17,7 +17,8 @@ import { BegunKeys } from './begun-keys.ts';
 import { planBucket, requireKnownBucket } from './bucket-undo.ts';
 import { changedKeys } from './changed-keys.ts';
 import { readExceptions } from './except-file.ts';
-import { laterWrites } from './later-writes.ts';
+import { undoIdOf } from './key-writes.ts';
+import { LaterWrites } from './later-writes.ts';
 import { type ReportOptions, UndoReport } from './undo-report.ts';
 import { UndoRun } from './undo-run.ts';
 
@@ -58,10 +59,12 @@ export async function undo(names: readonly string[], options: UndoOptions): Prom
     const after = new BackedUpKeys(await openMoment(replay, untilMs));
     const states = { since: before.state, until: after.state, latest: latestStateOf(moments.require().copies) };
     for (const bucket of buckets) await requireKnownBucket(client, bucket, [before, after]);
-    const later = await laterWrites(moments, { atMs: untilMs, keys: after }, ranges.reduce(spanning), checksum32);
+    const id = undoIdOf(sinceMs, untilMs);
+    const later = new LaterWrites(new FolderReader(from, checksum32), { atMs: untilMs, keys: after }, ranges, id);
+    await later.read();
     const times = { since: isoDate(sinceMs), until: isoDate(untilMs) };
     const report = new UndoReport(buckets, times, options);
-    const deps = { client, clock: await ClusterClock.of(options.url), later, isExcepted, report };
+    const deps = { id, client, clock: await ClusterClock.of(options.url), later, isExcepted, report };
     const runs: UndoRun[] = [];
     for (const name of buckets) {
       const plan = await planBucket(client, { bucket: name, prefix: options.prefix?.[0] }, states);
@@ -82,11 +85,6 @@ function checkTimes({ since, until, yes }: UndoOptions): void {
   if (since.ms >= (until?.ms ?? Date.now()))
     throw new FatalError('--since: expected a time before --until', EXIT.usage);
 }
-
-const spanning = (a: KeyRange, b: KeyRange): KeyRange => ({
-  from: earlierKey(a.from, b.from),
-  to: laterKey(a.to, b.to),
-});
 
 async function showPlan(runs: readonly UndoRun[], report: UndoReport): Promise<void> {
   const { since, until } = report.times;

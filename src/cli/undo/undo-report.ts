@@ -22,7 +22,7 @@ export interface KeyOutcome {
 const REASONS: Readonly<Record<Reason, string>> = {
   changed: 'it has changed since --until',
   expired: 'its old value has expired',
-  gap: 'the backup has a gap since --until, in which it may have been deleted again',
+  gap: 'the backup has a gap since --until, in which a client may have removed it again',
   excepted: 'it is in --except',
 };
 

@@ -1,8 +1,11 @@
 import { setImmediate } from 'node:timers/promises';
+import { BulkRetries } from '../../client/many-keys/bulk-retries.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 import { keyOf } from '../../core/ids.ts';
+import { NEXT_POLL_MS } from '../../features/backups/folders/moments.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import type { ClusterClock } from '../data/cluster-clock.ts';
+import { reportDelay } from '../data/key-errors.ts';
 import { EXIT } from '../exit-codes.ts';
 import { countOf } from '../progress.ts';
 import { LiveLines, say } from '../terminal.ts';
@@ -10,12 +13,16 @@ import type { BegunKeys } from './begun-keys.ts';
 import type { BucketPlan } from './bucket-undo.ts';
 import type { ChangedKey, ChangedKeys } from './changed-keys.ts';
 import { type KeyPlan, KeyUndo } from './key-undo.ts';
+import { KeyWrites } from './key-writes.ts';
 import { type LaterWrites, QUIET_MS } from './later-writes.ts';
+import { Races } from './races.ts';
 import type { KeyOutcome, UndoReport } from './undo-report.ts';
 import { livePreviews, previewsOf } from './value-previews.ts';
 
 /** What the runs of all buckets share. */
 export interface UndoDeps {
+  /** The same for each repetition. */
+  readonly id: string;
   readonly client: QuorateClient;
   readonly clock: ClusterClock;
   readonly later: LaterWrites;
@@ -29,17 +36,38 @@ export interface BucketToUndo extends BucketPlan {
   readonly keys: () => Iterable<ChangedKeys>;
 }
 
+interface TreatedKey {
+  readonly changed: ChangedKey;
+  readonly outcome: KeyOutcome;
+}
+
+/** Its keys are reported once the folder shows whether clients' writes have raced with its own. */
+interface WrittenGroup {
+  readonly keys: readonly TreatedKey[];
+  readonly endMs: number;
+}
+
+/** So many groups may be ahead of the folder. Their values stay in memory. */
+const UNCONFIRMED_MAX = 8;
 const LWW = 'the last write wins in this bucket, so an undo would overwrite a write that races with it';
 
 /** Goes through the changed keys of one bucket, group by group. Errors of all methods: ClientError, FatalError. */
 export class UndoRun {
   private readonly keys: KeyUndo;
+  private readonly races: Races;
+  private readonly unconfirmed: WrittenGroup[] = [];
+  /** A key that a client has written since the start, in a bucket where the last write wins. */
+  private busy: string | undefined;
 
   constructor(
     private readonly deps: UndoDeps,
     private readonly bucket: BucketToUndo,
   ) {
-    this.keys = new KeyUndo(deps.client, bucket.name, deps.later, bucket.begun, deps.clock);
+    const { id, client, later, clock } = deps;
+    const retries = new BulkRetries(reportDelay);
+    const writes = new KeyWrites(client, bucket.name, bucket.begun, retries, id);
+    this.keys = new KeyUndo(client, bucket.name, later, bucket.begun, clock, writes, retries);
+    this.races = new Races({ client, later, writes, retries }, bucket);
   }
 
   get setsProperties(): boolean {
@@ -50,10 +78,11 @@ export class UndoRun {
     const { name, properties, limits, isLww } = this.bucket;
     if (this.setsProperties)
       await this.deps.report.tell(`${name} was deleted, and gets back ${JSON.stringify({ ...properties, ...limits })}`);
-    await this.forEachKey('planning', async (changed) => {
+    const planOne = async (changed: ChangedKey) => {
       const plan = await this.plan(changed);
       return plan && this.outcomeOf(changed, plan);
-    });
+    };
+    for await (const group of this.groups('planning')) await this.report(await this.treatAll(group, planOne));
     if (isLww) say(`warning: ${name}: ${LWW}. Stop the clients of these keys first`);
   }
 
@@ -75,24 +104,61 @@ export class UndoRun {
   }
 
   async write(): Promise<void> {
-    const [{ later }, { isLww, properties, limits }] = [this.deps, this.bucket];
+    const { properties, limits } = this.bucket;
     await this.configure(properties);
-    let raced: string | undefined;
-    await this.forEachKey(
-      'undoing',
-      async (changed) => {
-        const plan = await this.plan(changed);
-        if (plan === undefined) return undefined;
-        const isNews = plan.verdict === 'changed' && later.isComplete && !later.keys.has(changed.key);
-        if (isLww && isNews) raced = keyOf(changed.key);
-        const outcome = await this.outcomeOf(changed, plan);
-        return plan.write === undefined || (await plan.write()) ? outcome : { ...outcome, verdict: 'changed' };
-      },
-      () => {
-        if (raced !== undefined) throw this.stillWritten(raced);
-      },
-    );
+    for await (const group of this.groups('undoing')) {
+      const keys = await this.treatAll(group, (changed) => this.writeOne(changed));
+      this.unconfirmed.push({ keys, endMs: Date.now() });
+      await this.confirm(UNCONFIRMED_MAX);
+      if (this.busy !== undefined) break;
+    }
+    await this.confirm(0);
+    if (this.busy !== undefined) throw this.stillWritten(this.busy);
     await this.configure(limits);
+  }
+
+  private async writeOne(changed: ChangedKey): Promise<KeyOutcome | undefined> {
+    const { later } = this.deps;
+    const plan = await this.plan(changed);
+    if (plan === undefined) return undefined;
+    if (this.bucket.isLww && plan.verdict === 'changed' && later.isCompleteFor(changed.partition)) {
+      const { firstMs = Infinity } = later.writers.clientWritesOf(changed.key) ?? {};
+      if (firstMs > later.startMs) this.busy = keyOf(changed.key);
+    }
+    const outcome = await this.outcomeOf(changed, plan);
+    return plan.write === undefined || (await plan.write()) ? outcome : { ...outcome, verdict: 'changed' };
+  }
+
+  /** Reports the groups that the folder covers, and waits for it until at most `leftMax` are left. */
+  private async confirm(leftMax: number): Promise<void> {
+    const { unconfirmed, deps } = this;
+    for (const group of [...unconfirmed]) {
+      if (unconfirmed.length <= leftMax && !this.isCovered(group)) return;
+      if (!(await deps.later.readUntil(() => this.isCovered(group)))) {
+        await this.report(unconfirmed.flatMap(({ keys }) => keys));
+        const problem = 'the backup does not show whether clients have written these keys meanwhile';
+        throw new FatalError(`${this.bucket.name}: ${problem}: repeat the command once it is current`, EXIT.incomplete);
+      }
+      unconfirmed.shift();
+      const outcomes = new Map(group.keys.map(({ changed, outcome }) => [changed, outcome]));
+      await this.report(await this.treatAll([...outcomes.keys()], (one) => this.afterRaces(one, outcomes.get(one))));
+    }
+  }
+
+  /** The follower's clock may be ahead of this one, so the writes themselves must show too, unless they were lost. */
+  private isCovered({ keys, endMs }: WrittenGroup): boolean {
+    const { coveredMs, writers } = this.deps.later;
+    const isShown = ({ changed: { key }, outcome: { verdict } }: TreatedKey): boolean =>
+      (verdict !== 'put' && verdict !== 'delete') ||
+      writers.ownWritesOf(key).length > 0 ||
+      writers.clientWritesOf(key) !== undefined;
+    return coveredMs >= endMs + NEXT_POLL_MS || (coveredMs >= endMs && keys.every(isShown));
+  }
+
+  private async afterRaces(changed: ChangedKey, outcome: KeyOutcome | undefined): Promise<KeyOutcome | undefined> {
+    if (outcome === undefined || outcome.verdict === 'excepted') return outcome;
+    const hasRaced = await this.races.resolve(changed, outcome.verdict === 'put');
+    return hasRaced ? { ...outcome, verdict: 'changed' } : outcome;
   }
 
   private async plan(changed: ChangedKey): Promise<KeyPlan | undefined> {
@@ -106,33 +172,47 @@ export class UndoRun {
     return { verdict, values: { found, old: previewsOf(before) } };
   }
 
-  private async forEachKey(
-    what: string,
-    treat: (changed: ChangedKey) => Promise<KeyOutcome | undefined>,
-    afterGroup = (): void => {},
-  ): Promise<void> {
-    const [{ report, clock }, { name, keys }] = [this.deps, this.bucket];
+  /** Reads the folder's new end before each group. */
+  private async *groups(what: string): AsyncGenerator<readonly ChangedKey[], void> {
+    const [{ report, clock, later }, { name, keys }] = [this.deps, this.bucket];
     const status = new LiveLines({ isDelayed: true });
     let count = 0;
     try {
       for (const { compared, changed } of keys()) {
-        await clock.refresh();
-        const outcomes = await Promise.allSettled(changed.map(treat));
-        for (const [index, { key }] of changed.entries()) {
-          const outcome = outcomes[index];
-          if (outcome?.status === 'rejected') report.addFailure(name, keyOf(key), outcome.reason);
-          else if (outcome?.value !== undefined) report.add(name, keyOf(key), outcome.value);
+        if (changed.length > 0) {
+          await Promise.all([clock.refresh(), later.read()]);
+          yield changed;
         }
         count += compared;
-        await report.flush();
         status.show([`${what} ${name}: ${countOf(count, 'key')} compared, ${report.summaryOf(name)}`]);
-        afterGroup();
         // Yields to signals.
         await setImmediate();
       }
     } finally {
       status.show([]);
     }
+  }
+
+  /** Reports the keys that fail, and omits them. */
+  private async treatAll(
+    group: readonly ChangedKey[],
+    treat: (changed: ChangedKey) => Promise<KeyOutcome | undefined>,
+  ): Promise<readonly TreatedKey[]> {
+    const { report } = this.deps;
+    const results = await Promise.allSettled(group.map(treat));
+    const treated = group.flatMap((changed, index) => {
+      const result = results[index];
+      if (result?.status === 'rejected') report.addFailure(this.bucket.name, keyOf(changed.key), result.reason);
+      return result?.status === 'fulfilled' && result.value !== undefined ? { changed, outcome: result.value } : [];
+    });
+    await report.flush();
+    return treated;
+  }
+
+  private async report(keys: readonly TreatedKey[]): Promise<void> {
+    const { report } = this.deps;
+    for (const { changed, outcome } of keys) report.add(this.bucket.name, keyOf(changed.key), outcome);
+    await report.flush();
   }
 
   private async configure(properties: BucketPlan['properties']): Promise<void> {

@@ -12,7 +12,7 @@ import { visible } from '../../core/reduction/reduction.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import type { SiblingView } from '../../replication/coordinator/api.ts';
 import { viewsOf } from '../../replication/coordinator/visible-siblings.ts';
-import { decodeHint, hintKey, parseHintKey } from '../../replication/replica/hints/hint-format.ts';
+import { decodeHint, type HintRecord, hintKey, parseHintKey } from '../../replication/replica/hints/hint-format.ts';
 import type { UnreadEntry } from '../../storage/state/pages/state-file-reader.ts';
 import {
   ALL_CLOCKS,
@@ -31,6 +31,7 @@ import { Contribution, type Copy, mergeCopies } from './merged-copies.ts';
 import { type FoundBackup, latestOf } from './restored-cluster.ts';
 
 export interface BackedUpKey {
+  readonly partition: Partition;
   readonly key: ObjectKey;
   /** At least one. */
   readonly siblings: readonly SiblingView[];
@@ -130,6 +131,12 @@ export class BackedUpKeys {
     return this.replicas[partition]?.some(({ causalClock }) => hasDot(causalClock, dot)) === true;
   }
 
+  /** Their writes are in the backups, even if no owner had seen them. */
+  *hintsOf(range: KeyRange): Generator<HintRecord, void> {
+    for (const { source, entries } of this.hintsIn(range))
+      for (let next = entries.next(); !next.done; next = entries.next()) yield hintIn(source, next.value);
+  }
+
   private *hintsIn({ from, to }: KeyRange): Generator<Cursor, void> {
     for (const { source, contribution, metadata } of this.backups) {
       for (const { number } of contribution.keepsHintsOf(from) ? metadata.state.members : []) {
@@ -144,6 +151,7 @@ export class BackedUpKeys {
     const [first] = siblings;
     return (
       first && {
+        partition,
         key,
         siblings,
         pages: first.fencingToken !== undefined && isPaged(first) ? this.pagesOf(partition, key) : undefined,
@@ -184,13 +192,16 @@ function objectsOf(replica: Replica, { from, to }: KeyRange) {
   return { source, replica, entries: source.range([objectStateKey(partition, from), objectStateKey(partition, to)]) };
 }
 
+const hintIn = (source: BackupReader, entry: UnreadEntry): HintRecord =>
+  readable(source.name, () => decodeHint(source.checkedValue(entry)));
+
 /** Every replica of the key's partition has a copy: one without the key says by its clock what was deleted. */
 function copiesAt(positions: readonly Position[], replicas: readonly (readonly Replica[])[]) {
   let partition = partitionAt(0);
   const copies: Copy[] = [];
   for (const { cursor, entry } of positions) {
     if (cursor.replica === undefined) {
-      const hint = readable(cursor.source.name, () => decodeHint(cursor.source.checkedValue(entry)));
+      const hint = hintIn(cursor.source, entry);
       partition = hint.partition;
       copies.push({ value: Uint8Array.from(encodeContainer(hint.writes.container)), causalClock: EMPTY_DOTS });
     } else partition = cursor.replica.partition;

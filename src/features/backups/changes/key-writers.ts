@@ -1,5 +1,5 @@
 import { type Actor, type Dot, sameDot } from '../../../core/causality/dot.ts';
-import type { Timestamp } from '../../../core/causality/timestamp.ts';
+import { NO_TIMESTAMP, type Timestamp } from '../../../core/causality/timestamp.ts';
 import type { ObjectKey, Partition } from '../../../core/ids.ts';
 import type { ObjectChange } from '../../../platform/contracts/store-change.ts';
 import type { Mark } from './marks.ts';
@@ -10,13 +10,23 @@ export interface Recorded {
   readonly ms: number;
 }
 
-/** What clients have done to a key. The timestamps are those of the first such write, or Infinity. */
+/** What clients have done to a key. */
 export interface ClientWrites {
+  /** The timestamps of the first delete of the whole key, and of the first other write. Infinity if none has one. */
   readonly deletedAt: number;
   readonly changedAt: number;
   readonly firstMs: number;
-  /** Legacy: a removal without a mark has found nothing, whether of the whole key or of a part. */
-  readonly hasRemoval: boolean;
+  /**
+   * The strongest evidence. Legacy: without marks, a linearizable key also gets `dots` when its version is proposed
+   * again, and `tombstones` when it expires.
+   */
+  readonly evidence: (typeof EVIDENCE)[number];
+}
+
+const EVIDENCE = ['tombstones', 'dots', 'declared'] as const;
+
+export interface RecordedWrite extends ObjectChange {
+  readonly leavesTombstones?: boolean;
 }
 
 export interface OwnWrite {
@@ -24,9 +34,9 @@ export interface OwnWrite {
   timestamp: Timestamp;
 }
 
-type Unmarked = ObjectChange & Recorded;
+type Unmarked = RecordedWrite & Recorded;
 
-const NO_WRITES: ClientWrites = { deletedAt: Infinity, changedAt: Infinity, firstMs: Infinity, hasRemoval: false };
+const NO_WRITES: ClientWrites = { deletedAt: Infinity, changedAt: Infinity, firstMs: Infinity, evidence: 'tombstones' };
 
 /**
  * Tells from the nodes' changes and marks (./marks.ts) who has written each key since a moment. It may get a change from
@@ -52,7 +62,7 @@ export class KeyWriters {
   /** Undefined if no client has written the key. */
   clientWritesOf(key: ObjectKey): ClientWrites | undefined {
     const changes = this.unmarked.get(key)?.filter((change) => this.isByClient(change)) ?? [];
-    return changes.reduce<ClientWrites | undefined>(withChange, this.clients.get(key));
+    return changes.reduce<ClientWrites | undefined>(withUnmarked, this.clients.get(key));
   }
 
   ownWritesOf(key: ObjectKey): readonly Readonly<OwnWrite>[] {
@@ -69,7 +79,7 @@ export class KeyWriters {
     if (dot === undefined || dots.every((one) => this.hasSeen(partition, one))) return;
     if (cause === 'delete') this.clients.set(key, withDelete(this.clients.get(key), at));
     else if (mark.cause === 'undo' && mark.undo === this.undo) this.takeOwn(key, dot, at);
-    else if (cause !== 'upkeep') return void this.clients.set(key, withChange(this.clients.get(key), at));
+    else if (cause !== 'upkeep') return this.takeDeclared(key, at);
     this.exempt(partition, dots);
   }
 
@@ -80,16 +90,16 @@ export class KeyWriters {
     for (const { actor, counter } of dots) byActor.set(actor, (byActor.get(actor) ?? new Set<number>()).add(counter));
   }
 
-  takeChange({ partition, key, dots }: ObjectChange, at: Recorded): void {
-    const change = { partition, key, dots, ...at };
+  takeChange({ partition, key, dots, leavesTombstones = false }: RecordedWrite, { timestamp, ms }: Recorded): void {
+    const change = { partition, key, dots, leavesTombstones, timestamp, ms };
     if (!this.isByClient(change)) return;
-    if (at.ms <= this.settledMs) this.clients.set(key, withChange(this.clients.get(key), at));
+    if (ms <= this.settledMs) this.clients.set(key, withUnmarked(this.clients.get(key), change));
     else if (this.unmarked.get(key)?.push(change) === undefined) this.unmarked.set(key, [change]);
   }
 
-  /** Legacy: a removal without a mark has no dot, so the caller must know that it came after the moment. */
-  takeRemoval(key: ObjectKey, at: Recorded): void {
-    this.clients.set(key, { ...withChange(this.clients.get(key), at), hasRemoval: true });
+  /** A client's change that the caller knows to have come after the moment. */
+  takeDeclared(key: ObjectKey, at: Recorded): void {
+    this.clients.set(key, withChange(this.clients.get(key), at, 'declared'));
   }
 
   /** No further mark is expected for what was recorded by then. So those changes take no memory of their own. */
@@ -112,10 +122,18 @@ export class KeyWriters {
   }
 }
 
-function withChange(writes = NO_WRITES, { timestamp, ms }: Recorded): ClientWrites {
-  return { ...writes, changedAt: Math.min(writes.changedAt, timestamp), firstMs: Math.min(writes.firstMs, ms) };
+const withUnmarked = (writes: ClientWrites | undefined, change: Unmarked): ClientWrites =>
+  withChange(writes, change, change.leavesTombstones ? 'tombstones' : 'dots');
+
+function withChange(writes = NO_WRITES, { timestamp, ms }: Recorded, evidence: ClientWrites['evidence']): ClientWrites {
+  return {
+    deletedAt: writes.deletedAt,
+    changedAt: timestamp === NO_TIMESTAMP ? writes.changedAt : Math.min(writes.changedAt, timestamp),
+    firstMs: Math.min(writes.firstMs, ms),
+    evidence: EVIDENCE.indexOf(evidence) > EVIDENCE.indexOf(writes.evidence) ? evidence : writes.evidence,
+  };
 }
 
-function withDelete(writes = NO_WRITES, { timestamp, ms }: Recorded): ClientWrites {
-  return { ...writes, deletedAt: Math.min(writes.deletedAt, timestamp), firstMs: Math.min(writes.firstMs, ms) };
+function withDelete({ deletedAt, changedAt, firstMs } = NO_WRITES, { timestamp, ms }: Recorded): ClientWrites {
+  return { deletedAt: Math.min(deletedAt, timestamp), changedAt, firstMs: Math.min(firstMs, ms), evidence: 'declared' };
 }

@@ -31,10 +31,15 @@ export type Authorship = { readonly dots: readonly Dot[] } & (
 export type Cause = Authorship['cause'];
 export type Mark = { readonly kind: 'mark' } & ObjectChange & Authorship;
 
-const UNDO_KEY = /^undo-([0-9a-f]{16})-/;
+/** The id of an undo has so many hex digits. */
+export const UNDO_ID_DIGITS = 16;
+/** An idempotency key has at most 64 bytes. */
+const UUID_CHARS = 36;
+const UNDO_KEY = new RegExp(`^undo-([0-9a-f]{${UNDO_ID_DIGITS}})-`);
 
-/** The idempotency keys by which nodes recognise the writes of an undo. `undo`: 16 hex digits. */
-export const idempotencyKeyOfUndo = (undo: string, name: string): string => `undo-${undo}-${name}`;
+/** The idempotency keys by which nodes recognise the writes of an undo. */
+export const idempotencyKeyOfUndo = (undo: string, uuidOrHash: string): string =>
+  `undo-${undo}-${uuidOrHash.slice(0, UUID_CHARS)}`;
 
 export function authorshipOfWrite(
   dots: readonly Dot[],

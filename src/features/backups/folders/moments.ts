@@ -22,9 +22,9 @@ interface CoveredMoment {
 }
 
 /** A follower that runs is behind by less than this. */
-const FRESH_MS = 10_000;
+export const FRESH_MS = 10_000;
 /** Once a majority is there, the other nodes get this long to arrive. */
-const NEXT_POLL_MS = 2500;
+export const NEXT_POLL_MS = 2500;
 const REREAD_MS = 250;
 const INCOMPLETE = 9;
 
@@ -81,12 +81,6 @@ export class Moments {
   /** Whether a follower has covered the last seconds. */
   get isCurrent(): boolean {
     return (this.latestMs ?? 0) > this.readMs - FRESH_MS;
-  }
-
-  /** Whether every moment from this one on is covered, and the follower still runs. */
-  isCurrentSince(atMs: number): boolean {
-    const { latestMs = 0 } = this;
-    return this.isCurrent && this.spans.some((span) => isIn(span, latestMs) && span.fromMs < atMs);
   }
 
   /** The stretches that end after a moment. */
