@@ -63,7 +63,8 @@ export interface CurrentValue extends Pick<Version, 'value' | 'contentType' | 'm
 
 /**
  * What a client has asked to remove: the whole key, or a part such as a member. If that is missing, nothing changes. But
- * `undo` must not bring it back (rule removals-are-recorded).
+ * `undo` must not bring it back (rule removals-are-recorded). The add of a member that is present counts as a `part`
+ * too, since `undo` must not remove that.
  */
 export type Removal = 'key' | 'part';
 

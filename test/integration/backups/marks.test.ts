@@ -95,6 +95,17 @@ describe('in a linearizable bucket', () => {
     expect((await cluster.settle(keys().get(get('k')))).siblings).toEqual(before.siblings);
   });
 
+  it.each([
+    ['SADD a', 'SADD a', CHANGED],
+    ['ZADD 1 a', 'ZADD 1 a', CHANGED],
+    ['ZADD 1 a', 'ZADD NX 2 a', undefined],
+  ])('after %s, %s counts unless a condition refuses it', async (first, again, expected) => {
+    await write(redis(...first.split(' ')));
+    const since = await moment();
+    await write(redis(...again.split(' ')));
+    expect({ writes: await writesSince(since) }).toMatchObject({ writes: expected });
+  });
+
   it.each(['n1', 'n2', 'n3'])('a delete of a missing key outlasts a crash of %s just after its reply', async (id) => {
     const since = await moment();
     await cluster.settle(keys().write(remove('k')));

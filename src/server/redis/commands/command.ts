@@ -100,12 +100,12 @@ export function put(minArgs: number, maxArgs: number, apply: Apply): KeyCommand 
   return { ...write(minArgs, maxArgs, apply), isIdempotent: true };
 }
 
-/** Declares that a command removes what it names. A pop names nothing. */
-export const removing =
-  (removal: Removal, apply: Apply): Apply =>
+/** Declares that a command removes or adds the members that it names, so it counts even without a change. A pop names none. */
+export const namingMembers =
+  (apply: Apply): Apply =>
   (before, call) => {
     const [reply, after, isChanged] = apply(before, call);
-    return [reply, after, isChanged, removal];
+    return [reply, after, isChanged, 'part'];
   };
 
 /** The outcome of a command that removes the key only with some arguments. */

@@ -8,10 +8,10 @@ import {
   type Call,
   type KeyCommand,
   type KeyCommands,
+  namingMembers,
   type Outcome,
   put,
   read,
-  removing,
   write,
 } from './command.ts';
 import { CommandError, SYNTAX } from './command-error.ts';
@@ -35,7 +35,7 @@ export const FIELD_EXPIRY_COMMANDS: KeyCommands = {
   HGETDEL: write(
     3,
     ANY_NUMBER,
-    removing('part', (before, call) => {
+    namingMembers((before, call) => {
       const names = namesIn(call.args);
       const values = valuesOf(before, names);
       if (values.every((value) => value === null)) return [values, before];

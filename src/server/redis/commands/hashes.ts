@@ -14,10 +14,10 @@ import {
   type KeyCommand,
   type KeyCommands,
   longRead,
+  namingMembers,
   type Outcome,
   put,
   read,
-  removing,
   withCollection,
   write,
 } from './command.ts';
@@ -84,7 +84,7 @@ export const HASH_COMMANDS: KeyCommands = {
   HDEL: put(
     1,
     ANY_NUMBER,
-    removing('part', (before, call) => {
+    namingMembers((before, call) => {
       const fields = fieldsOf(before).without(call.args);
       const removed = fieldsOf(before).size - fields.size;
       return [removed, removed === 0 ? before : withFields(before, fields, expiriesWithout(before, call.args))];

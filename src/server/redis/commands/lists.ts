@@ -13,10 +13,10 @@ import {
   COUNTS_AS_CHANGE,
   type KeyCommands,
   longRead,
+  namingMembers,
   type Outcome,
   put,
   read,
-  removing,
   withCollection,
   write,
 } from './command.ts';
@@ -63,13 +63,13 @@ export const LIST_COMMANDS: KeyCommands = {
   LTRIM: put(
     2,
     2,
-    removing('part', (before, { args: [start, stop] }) => {
+    namingMembers((before, { args: [start, stop] }) => {
       const items = itemsOf(before);
       // As in Redis, it counts as a change for `WATCH` even if it removes nothing.
       return [OK, withItems(before, items.trimmed(...rangeOf(items.size, numberIn(start), numberIn(stop))))];
     }),
   ),
-  LREM: write(2, 2, removing('part', remove)),
+  LREM: write(2, 2, namingMembers(remove)),
   LINSERT: write(3, 3, insert),
 };
 

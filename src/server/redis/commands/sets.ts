@@ -11,10 +11,10 @@ import {
   asType,
   type KeyCommands,
   longRead,
+  namingMembers,
   type Outcome,
   put,
   read,
-  removing,
   withCollection,
   write,
 } from './command.ts';
@@ -29,13 +29,15 @@ function changeTo(before: Entry | undefined, members: Dictionary): Outcome {
 }
 
 export const SET_COMMANDS: KeyCommands = {
-  SADD: put(1, ANY_NUMBER, (before, { args }) =>
-    changeTo(before, membersOf(before).with(args.map((member) => [member, '']))),
+  SADD: put(
+    1,
+    ANY_NUMBER,
+    namingMembers((before, { args }) => changeTo(before, membersOf(before).with(args.map((member) => [member, ''])))),
   ),
   SREM: put(
     1,
     ANY_NUMBER,
-    removing('part', (before, { args }) => changeTo(before, membersOf(before).without(args))),
+    namingMembers((before, { args }) => changeTo(before, membersOf(before).without(args))),
   ),
   SPOP: write(0, 1, (before, { args: [count], seed }) => {
     if (numberIn(count ?? '1') < 0) throw new CommandError('ERR value is out of range, must be positive');

@@ -13,10 +13,10 @@ import {
   type Call,
   type KeyCommands,
   longRead,
+  namingMembers,
   type Outcome,
   put,
   read,
-  removing,
   withCollection,
   write,
 } from './command.ts';
@@ -39,11 +39,11 @@ export const SORTED_SET_COMMANDS: KeyCommands = {
   ZREM: put(
     1,
     ANY_NUMBER,
-    removing('part', (before, call) => without(before, call.args)),
+    namingMembers((before, call) => without(before, call.args)),
   ),
-  ZREMRANGEBYRANK: write(2, 2, removing('part', removeWhere(byRank))),
-  ZREMRANGEBYSCORE: put(2, 2, removing('part', removeWhere(byScore))),
-  ZREMRANGEBYLEX: put(2, 2, removing('part', removeWhere(byLex))),
+  ZREMRANGEBYRANK: write(2, 2, namingMembers(removeWhere(byRank))),
+  ZREMRANGEBYSCORE: put(2, 2, namingMembers(removeWhere(byScore))),
+  ZREMRANGEBYLEX: put(2, 2, namingMembers(removeWhere(byLex))),
   ZPOPMIN: write(0, 1, pop('MIN')),
   ZPOPMAX: write(0, 1, pop('MAX')),
   /** Non-blocking, with the replies of the blocking commands. */
@@ -125,7 +125,7 @@ function add(before: Entry | undefined, call: Call): Outcome {
   }
   const after = added + updated === 0 ? before : withScores(before, scores.with([...changes]));
   if (isSum) return [sum === undefined ? null : new Double(sum), after];
-  return [options.has('CH') ? added + updated : added, after];
+  return [options.has('CH') ? added + updated : added, after, undefined, changes.size > 0 ? 'part' : undefined];
 }
 
 const isSkipped = (options: ReadonlySet<string>, current: number, next: number): boolean =>
