@@ -54,3 +54,39 @@ it.each(['first', 'last'])('leaves no gap if the follower is upgraded %s', async
     expect(stdout.toString().match(/"key"/g)).toHaveLength(index + 1);
   }
 });
+
+it('lets undo respect the deletes of missing keys before, during and after the upgrade', async () => {
+  const released = await releasedProgram();
+  const cluster = await RealCluster.create({ settings: 'partitions: 8' });
+  onTestFinished(() => cluster.remove());
+  await cluster.start(cluster.ids, released);
+  const run = async (id: string, ...args: string[]): Promise<void> => {
+    await expect.poll(async () => (await quorate([...args, '--url', cluster.url(id)])).code).toBe(0);
+  };
+  await run('n1', 'bucket', 'b', '--conflict', 'linearizable');
+  const follower = new Follower(cluster).startWith(released);
+  await follower.covers(cluster.ids);
+  const keys = ['untouched', 'before', 'at-old-node', 'at-new-node', 'after'];
+  for (const key of keys) await run('n1', 'put', 'b', key, 'v');
+  const since = await moment();
+  for (const key of keys) await run('n1', 'delete', 'b', key);
+  const until = await moment();
+
+  await run('n1', 'delete', 'b', 'before');
+  await follower.kill('SIGTERM');
+  await follower.start().hasCovered(await moment());
+  for (const id of cluster.ids) {
+    await cluster.kill([id], 'SIGTERM');
+    await cluster.start([id]);
+    if (id !== 'n1') continue;
+    await run('n1', 'delete', 'b', 'at-new-node');
+    await run('n2', 'delete', 'b', 'at-old-node');
+  }
+  await run('n2', 'delete', 'b', 'after');
+
+  await follower.hasCovered(await moment());
+  const undo = ['undo', 'b', '--from', follower.folder, '--since', since, '--until', until, '--yes'];
+  expect(await quorate([...undo, '--url', cluster.url('n1')])).toMatchObject({ code: 6 });
+  const { stdout } = await quorate(['dump', 'b', '--url', cluster.url('n1')]);
+  expect(stdout.toString().match(/(?<="key":")[^"]+/g)).toEqual(['untouched']);
+});
