@@ -84,14 +84,17 @@ describe('the format of a data folder', () => {
     expect([formatOn(free), formatOn(member)]).toEqual([10, format]);
   });
 
-  it.each([2, 3, 4, 5, 6, 7, 8, 9])('goes from %i to 10 durably when it is opened, also as a backup', async (format) => {
-    for (const marks of [[], [{ key: BACKUP, value: pack({}) }]]) {
-      const disk = await openTestStore();
-      disk.store.applyMeta([{ key: 'identity', value: pack({ ...expected, format, store: 's' }) }, ...marks]);
-      await claimed(disk);
-      expect(formatOn(await afterPowerCut(disk))).toBe(10);
-    }
-  });
+  it.each([2, 3, 4, 5, 6, 7, 8, 9])(
+    'goes from %i to 10 durably when it is opened, also as a backup',
+    async (format) => {
+      for (const marks of [[], [{ key: BACKUP, value: pack({}) }]]) {
+        const disk = await openTestStore();
+        disk.store.applyMeta([{ key: 'identity', value: pack({ ...expected, format, store: 's' }) }, ...marks]);
+        await claimed(disk);
+        expect(formatOn(await afterPowerCut(disk))).toBe(10);
+      }
+    },
+  );
 
   it('stays as it is if the folder is that of another node', async () => {
     const disk = await openTestStore();
