@@ -2,17 +2,25 @@ import type { BulkRetries } from '../../client/many-keys/bulk-retries.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 import { keyOf } from '../../core/ids.ts';
 import type { BackedUpKey } from '../../features/backups/backed-up-keys.ts';
-import { typeOf } from '../../features/collections/types/stored-value.ts';
 import type { SiblingView } from '../../replication/coordinator/api.ts';
 import type { ClusterClock } from '../data/cluster-clock.ts';
 import type { BegunKeys } from './begun-keys.ts';
 import type { ChangedKey } from './changed-keys.ts';
 import { type KeyWrites, type Way, wayBetween } from './key-writes.ts';
 import type { LaterWrites } from './later-writes.ts';
-import { areEqual, comparePieces, hasVersion, type LiveKey, readLive, valuesOf } from './live-key.ts';
+import {
+  areAlike,
+  areEqual,
+  comparePieces,
+  hasMembers,
+  hasVersion,
+  type LiveKey,
+  readLive,
+  valuesOf,
+} from './live-key.ts';
 
-/** Why a key is left alone. */
-export type Reason = 'changed' | 'expired' | 'gap' | 'excepted';
+/** Why a key is left alone. After `raced`, the undo may have written it. */
+export type Reason = 'changed' | 'raced' | 'expired' | 'gap' | 'excepted';
 
 /** `back`: it is as it was. */
 export type Verdict = 'put' | 'delete' | 'back' | Reason;
@@ -42,14 +50,14 @@ export class KeyUndo {
     const key = keyOf(changed.key);
     const nowMs = this.clock.nowMs();
     const [wanted, bad] = [unexpired(changed.before, nowMs), unexpired(changed.after, nowMs)];
-    if (wanted?.pages === undefined && areEqual(valuesOf(wanted), valuesOf(bad))) return undefined;
+    if (areAlike(wanted, bad)) return undefined;
     const live = await this.retries.run(key, () => readLive(this.client, this.bucket, key));
     const progress = await this.retries.run(key, () => this.progressOf(key, live, wanted));
     if (progress === 'all') return { verdict: 'back', live, write: () => this.begun.clear(key).then(() => true) };
     if (wanted === undefined && changed.before !== undefined) return { verdict: 'expired', live };
     const way = wanted && wayBetween(bad, wanted);
     const rest = way && this.begun.has(key) ? await this.restOf(key, way, live, progress) : undefined;
-    const reason = rest === undefined ? this.reasonToLeave(changed, live, bad) : undefined;
+    const reason = rest === undefined ? this.reasonToLeave(changed, live, bad) : this.reasonToStop(changed);
     if (reason !== undefined) return { verdict: reason, live };
     if (way === undefined) return { verdict: 'delete', live, write: () => this.writes.remove(key, live) };
     return { verdict: 'put', live, write: () => this.writes.putBack(key, rest ?? way, live) };
@@ -79,9 +87,20 @@ export class KeyUndo {
         ? areEqual(live.values, valuesOf(bad))
         : hasVersion(live, first.dot) && live.expiresMs === first.expiresMs;
     if (!isSame || this.isWritten(changed, first)) return 'changed';
-    // A removal that has found nothing shows only in the folder.
-    const mayLackRemoved = changed.before !== undefined && (first === undefined || hasMembers(first));
-    return mayLackRemoved && !this.later.isCompleteFor(changed.partition) ? 'gap' : undefined;
+    return this.mayLackRemoval(changed) ? 'gap' : undefined;
+  }
+
+  /** For a key that an earlier run has begun. The rest could bring back what a client has removed meanwhile. */
+  private reasonToStop(changed: ChangedKey): Reason | undefined {
+    const writes = this.later.writers.clientWritesOf(changed.key);
+    if (writes !== undefined && (writes.evidence === 'declared' || writes.changedAt !== Infinity)) return 'raced';
+    return this.mayLackRemoval(changed) ? 'gap' : undefined;
+  }
+
+  /** A removal that has found nothing shows only in the folder. */
+  mayLackRemoval({ partition, before, after }: ChangedKey): boolean {
+    const [bad] = unexpired(after, this.clock.nowMs())?.siblings ?? [];
+    return before !== undefined && (bad === undefined || hasMembers(bad)) && !this.later.isCompleteFor(partition);
   }
 
   /** Whether a client has written a key that looks as it did at `--until`. `bad`: its value, unless it is missing. */
@@ -95,9 +114,6 @@ export class KeyUndo {
     return writes.evidence !== 'tombstones' || this.clock.fromOwn(writes.firstMs) < (last.expiresMs ?? Infinity);
   }
 }
-
-const hasMembers = ({ merged, contentType }: SiblingView): boolean =>
-  merged === undefined ? typeOf(contentType) !== 'string' : merged.type !== 'counter';
 
 function unexpired(found: BackedUpKey | undefined, nowMs: number): BackedUpKey | undefined {
   const siblings = found?.siblings.filter(({ expiresMs = Infinity }) => expiresMs > nowMs) ?? [];

@@ -88,6 +88,13 @@ export class LaterWrites {
     this.coveredMs = coveredMsOf(moments);
   }
 
+  /** The time now, or that of the folder's end, if the follower's clock is so far ahead of this one. */
+  async nowMs(): Promise<number> {
+    const nowMs = Date.now();
+    await this.read();
+    return Math.max(nowMs, this.coveredMs);
+  }
+
   /** Reads until the condition holds. False if the follower does not get that far. */
   async readUntil(condition: () => boolean): Promise<boolean> {
     for (let [reachedMs, endMs] = [-1, 0]; !condition(); await this.read()) {

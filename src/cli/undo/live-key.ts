@@ -8,8 +8,10 @@ import { type Content, siblingsOf } from '../../client/values/results.ts';
 import { bufferOf } from '../../core/bytes.ts';
 import { type Dot, formatDot } from '../../core/causality/dot.ts';
 import type { BackedUpKey } from '../../features/backups/backed-up-keys.ts';
+import { typeOf } from '../../features/collections/types/stored-value.ts';
 import { siblingJson } from '../../keys/sibling-json.ts';
 import { isoDate } from '../../platform/encoding/date-text.ts';
+import type { SiblingView } from '../../replication/coordinator/api.ts';
 import { piecesOf } from '../data/dump-from-backup.ts';
 import { type DumpedCrdt, dumpedKeyOf } from '../load/dump-line.ts';
 
@@ -78,6 +80,20 @@ async function listedEntry(client: QuorateClient, bucket: string, key: string): 
 export const valuesOf = (found: BackedUpKey | undefined): readonly string[] =>
   found?.pages === undefined ? textsOf(contentsOf(found)) : ['paged'];
 
+export function areAlike(a: BackedUpKey | undefined, b: BackedUpKey | undefined): boolean {
+  if (a === undefined || b === undefined || (a.pages ?? b.pages) === undefined)
+    return areEqual(valuesOf(a), valuesOf(b));
+  const others = piecesOf(b);
+  for (const piece of piecesOf(a)) {
+    const other = others.next().value;
+    if (other === undefined || textOfPiece(other) !== textOfPiece(piece)) return false;
+  }
+  return others.next().done === true;
+}
+
+export const hasMembers = ({ merged, contentType }: SiblingView): boolean =>
+  merged === undefined ? typeOf(contentType) !== 'string' : merged.type !== 'counter';
+
 /** The values as a client would have read them. */
 export const contentsOf = (found: BackedUpKey | undefined): readonly ExpiringContent[] =>
   siblingsOf(found?.siblings.map(siblingJson) ?? [], { status: 200, isWrite: false }, '');
@@ -99,6 +115,9 @@ function textOf(one: ExpiringContent): string {
   return JSON.stringify([contentType, Object.entries(meta).sort(), msOf(one)]) + bufferOf(value).toString('latin1');
 }
 
+const textOfPiece = (piece: Expiring & { readonly contentType: string; readonly members: unknown }): string =>
+  JSON.stringify([piece.contentType, msOf(piece), piece.members]);
+
 /** Whether the key has all pieces of the collection, or only the first ones. Errors: ClientError. */
 export async function comparePieces(
   client: QuorateClient,
@@ -107,8 +126,6 @@ export async function comparePieces(
   collection: BackedUpKey,
 ): Promise<'all' | 'first' | 'others'> {
   const wanted = piecesOf(collection);
-  const textOfPiece = (piece: Expiring & { readonly contentType: string; readonly members: unknown }): string =>
-    JSON.stringify([piece.contentType, msOf(piece), piece.members]);
   let count = 0;
   try {
     for await (const piece of client.collection(bucket, key).pieces({ r: 'quorum' })) {

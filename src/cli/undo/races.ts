@@ -2,11 +2,14 @@ import { isOfLinearizable } from '../../client/calls/conditions.ts';
 import type { BulkRetries } from '../../client/many-keys/bulk-retries.ts';
 import type { QuorateClient } from '../../client/quorate-client.ts';
 import { type Dot, formatDot } from '../../core/causality/dot.ts';
-import { keyOf } from '../../core/ids.ts';
+import { type Timestamp, timestampMs } from '../../core/causality/timestamp.ts';
+import { keyOf, type ObjectKey } from '../../core/ids.ts';
+import { TIMEOUT_MS_MAX } from '../../core/timeout.ts';
+import type { ClientWrites } from '../../features/backups/changes/key-writers.ts';
 import type { ChangedKey } from './changed-keys.ts';
 import type { KeyWrites } from './key-writes.ts';
 import type { LaterWrites } from './later-writes.ts';
-import { areEqual, hasVersion, type LiveKey, readLive, valuesOf } from './live-key.ts';
+import { areEqual, hasMembers, hasVersion, type LiveKey, readLive, valuesOf } from './live-key.ts';
 
 interface RaceDeps {
   readonly client: QuorateClient;
@@ -44,23 +47,30 @@ export class Races {
     if (clients.deletedAt === Infinity || this.bucket.isLww) return hasRaced;
     const live = await this.read(keyOf(key));
     // A delete that began before the write may be recorded after it, and have missed it.
-    if (clients.deletedAt > writtenAt && !areEqual(live.values, valuesOf(before))) return hasRaced;
+    const isLate = clients.deletedAt > writtenAt;
+    if (isLate && !(mayHaveMissed(clients, writtenAt) && areEqual(live.values, valuesOf(before)))) return hasRaced;
     const dots = own.map(({ dot }) => dot);
-    return (await this.withdraw({ key, before }, live, dots)) || hasRaced;
+    return (await this.withdraw({ key, before }, live, dots, writtenAt)) || hasRaced;
   }
 
   /** False if the key has nothing that only the undo has written. */
-  private async withdraw({ key, before }: Pick<ChangedKey, 'key' | 'before'>, live: LiveKey, own: readonly Dot[]) {
-    const { later, writes } = this.deps;
+  private async withdraw(
+    { key, before }: Pick<ChangedKey, 'key' | 'before'>,
+    live: LiveKey,
+    own: readonly Dot[],
+    writtenAt: number,
+  ): Promise<boolean> {
+    const { writes } = this.deps;
     const name = keyOf(key);
-    if (live.values.length === 0) return false;
-    if (isOfLinearizable(live.context)) return own.some((dot) => hasVersion(live, dot)) && writes.remove(name, live);
-    if (before?.siblings[0]?.merged !== undefined) {
-      // No context covers only some entries of a counter, set or map.
-      const readMs = Date.now();
-      const isCovered = await later.readUntil(() => later.coveredMs >= readMs);
-      return isCovered && later.writers.clientWritesOf(key)?.changedAt === Infinity && writes.remove(name, live);
+    const [first] = before?.siblings ?? [];
+    if (first === undefined || live.values.length === 0) return false;
+    if (isOfLinearizable(live.context)) {
+      if (!own.some((dot) => hasVersion(live, dot))) return false;
+      // The addition of a member that is there already keeps the ETag.
+      return (!hasMembers(first) || (await this.isUnchangedAfter(key, writtenAt))) && writes.remove(name, live);
     }
+    // No context covers only some entries of a counter, set or map.
+    if (first.merged !== undefined) return (await this.isUnchangedAfter(key, 0)) && writes.remove(name, live);
     let hasRemoved = false;
     for (const dot of own) {
       const sibling = await this.read(name, formatDot(dot));
@@ -69,8 +79,20 @@ export class Races {
     return hasRemoved;
   }
 
+  /** Whether clients have only deleted the key from that timestamp up to now. */
+  private async isUnchangedAfter(key: ObjectKey, timestamp: number): Promise<boolean> {
+    const { later } = this.deps;
+    const readMs = await later.nowMs();
+    const isCovered = await later.readUntil(() => later.coveredMs >= readMs);
+    return isCovered && (later.writers.clientWritesOf(key)?.lastChangedAt ?? 0) <= timestamp;
+  }
+
   private read(key: string, dot?: string): Promise<LiveKey> {
     const { client, retries } = this.deps;
     return retries.run(key, () => readLive(client, this.bucket.name, key, dot));
   }
 }
+
+/** After a change by a client, or long after the undo's write, a delete is of that client's value, or knows of the undo's. */
+const mayHaveMissed = ({ deletedAt, changedAt }: ClientWrites, writtenAt: number): boolean =>
+  deletedAt < changedAt && timestampMs((deletedAt - writtenAt) as Timestamp) <= TIMEOUT_MS_MAX;

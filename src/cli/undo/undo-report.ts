@@ -21,6 +21,7 @@ export interface KeyOutcome {
 
 const REASONS: Readonly<Record<Reason, string>> = {
   changed: 'it has changed since --until',
+  raced: "a client's write has raced with those of the undo: check its value",
   expired: 'its old value has expired',
   gap: 'the backup has a gap since --until, in which a client may have removed it again',
   excepted: 'it is in --except',
@@ -108,10 +109,10 @@ export class UndoReport {
 
   /** After writes, 0 means that every key is as it was, apart from those of `--except`. */
   get exitCode(): number {
-    if (this.errors.count > 0) return EXIT.error;
-    if (!this.options.yes) return EXIT.ok;
+    const hasFailed = this.errors.count > 0;
+    if (!this.options.yes) return hasFailed ? EXIT.error : EXIT.ok;
     if (this.verdicts.has('gap')) return EXIT.incomplete;
-    return [...this.verdicts].some((one) => isReason(one) && one !== 'excepted') ? EXIT.unmet : EXIT.ok;
+    return hasFailed || [...this.verdicts].some((one) => isReason(one) && one !== 'excepted') ? EXIT.unmet : EXIT.ok;
   }
 
   private totalsOf(bucket: string): Totals {

@@ -108,7 +108,7 @@ export class UndoRun {
     await this.configure(properties);
     for await (const group of this.groups('undoing')) {
       const keys = await this.treatAll(group, (changed) => this.writeOne(changed));
-      this.unconfirmed.push({ keys, endMs: Date.now() });
+      this.unconfirmed.push({ keys, endMs: await this.deps.later.nowMs() });
       await this.confirm(UNCONFIRMED_MAX);
       if (this.busy !== undefined) break;
     }
@@ -158,7 +158,9 @@ export class UndoRun {
   private async afterRaces(changed: ChangedKey, outcome: KeyOutcome | undefined): Promise<KeyOutcome | undefined> {
     if (outcome === undefined || outcome.verdict === 'excepted') return outcome;
     const hasRaced = await this.races.resolve(changed, outcome.verdict === 'put');
-    return hasRaced ? { ...outcome, verdict: 'changed' } : outcome;
+    if (hasRaced) return { ...outcome, verdict: outcome.verdict === 'changed' ? 'changed' : 'raced' };
+    // The gap has begun since the plan, and may hide a delete that came before the write.
+    return outcome.verdict === 'put' && this.keys.mayLackRemoval(changed) ? { ...outcome, verdict: 'gap' } : outcome;
   }
 
   private async plan(changed: ChangedKey): Promise<KeyPlan | undefined> {

@@ -117,6 +117,29 @@ it('deletes only its own sibling', async () => {
   expect(await textsOf('plain', 'siblings')).toEqual(['new']);
 });
 
+it('keeps its value if a client has only deleted a sibling of its own', async () => {
+  const window = await mistake('plain', ['chosen']);
+  const { context } = await client.get('plain', 'chosen');
+  await client.put('plain', 'chosen', 'old', { context, ...byUndo(window) });
+  await client.put('plain', 'chosen', 'new', { context });
+  const found = await client.get('plain', 'chosen');
+  const { dot } = (found.kind === 'siblings' && found.siblings.find((one) => one.text() === 'new')) || {};
+  await client.delete('plain', 'chosen', { context: (await client.get('plain', 'chosen', { dot })).context });
+  await undo('plain', window);
+  expect(await textsOf('plain', 'chosen')).toEqual(['old']);
+});
+
+it('keeps a collection to which a client has since added a member that was there already', async () => {
+  const piece = { contentType: 'application/vnd.quorate.set+json', members: ['a', 'b'] };
+  const collection = client.collection('agreed', 'rebuilt');
+  const window = await mistake('agreed', ['rebuilt'], () => collection.add(piece));
+  await client.delete('agreed', 'rebuilt');
+  await collection.add(piece, byUndo(window));
+  await collection.add({ ...piece, members: ['a'] });
+  expect(await undo('agreed', window)).toMatchObject({ code: 6, stdout: expect.stringContaining('has raced') });
+  expect(await textsOf('agreed', 'rebuilt')).toEqual(['["a","b"]']);
+});
+
 it('deletes a set that was deleted before it was put back, and reports one that has lost only a member', async () => {
   const window = await mistake('sets', ['deleted', 'removed'], (key) => client.set('sets', key).add('a'));
   await client.delete('sets', 'deleted');

@@ -1,5 +1,5 @@
 /** A continuous backup of three real nodes, and what can be had back from it. */
-import { cpSync, readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
@@ -274,7 +274,7 @@ describe('undo', () => {
     await client.bucket('large').configure({ valueBytes: 500_000 });
     const failed = await undo('large', since, until, '--yes');
     expect(failed).toMatchObject({
-      code: 1,
+      code: 6,
       stdout: expect.stringContaining('1 key put back, 0 deleted, 0 left alone, 2 failed'),
       stderr: expect.stringContaining('the limit is 500000'),
     });
@@ -436,8 +436,11 @@ describe('the folder', () => {
   it('is only for its owner, and for one follower', async () => {
     const paths = [follower.folder, ...filesIn(follower.folder)].filter((path) => !/lock$|\.mdb$/.test(path));
     expect(paths.filter((path) => (statSync(path).mode & 0o077) !== 0)).toEqual([]);
-    const second = await cluster.end(new Follower(cluster, 'second').start().program);
-    expect(second).toMatchObject({ code: 1, stderr: expect.stringContaining('has a follower with another folder') });
+    const second = new Follower(cluster, 'second').start();
+    await cluster.says(second.program, /waiting to take over.*another folder/);
+    expect([await second.kill('SIGTERM'), existsSync(second.folder)]).toEqual([0, false]);
+    const stderr = expect.stringContaining('stop the follower first');
+    expect(await live('backup', '--unfollow')).toMatchObject({ code: 2, stderr });
     expect(await run('backup', follower.folder, '--moments')).toMatchObject({
       code: 0,
       stdout: expect.stringMatching(/^\S+ to \S+\n$/),
@@ -472,7 +475,7 @@ describe('the folder', () => {
 
   it('gets new bases without a gap, and loses what is older than --keep', async () => {
     expect(await follower.kill('SIGTERM')).toBe(0);
-    follower.start('--keep', '10s');
+    follower.start('--keep', '10s', '--yes');
     const since = await moment();
     const hasFirstChains = (): boolean =>
       cluster.ids.some((id) => readdirSync(join(follower.folder, id)).includes('000001'));

@@ -15,6 +15,8 @@ export interface ClientWrites {
   /** The timestamps of the first delete of the whole key, and of the first other write. Infinity if none has one. */
   readonly deletedAt: number;
   readonly changedAt: number;
+  /** That of the last other write; 0 if none has one. */
+  readonly lastChangedAt: number;
   readonly firstMs: number;
   /**
    * The strongest evidence. Legacy: without marks, a linearizable key also gets `dots` when its version is proposed
@@ -23,6 +25,8 @@ export interface ClientWrites {
   readonly evidence: (typeof EVIDENCE)[number];
 }
 
+/** So that a word is a small integer for V8. */
+const WORD_BITS = 30;
 const EVIDENCE = ['tombstones', 'dots', 'declared'] as const;
 
 export interface RecordedWrite extends ObjectChange {
@@ -36,7 +40,13 @@ export interface OwnWrite {
 
 type Unmarked = RecordedWrite & Recorded;
 
-const NO_WRITES: ClientWrites = { deletedAt: Infinity, changedAt: Infinity, firstMs: Infinity, evidence: 'tombstones' };
+const NO_WRITES: ClientWrites = {
+  deletedAt: Infinity,
+  changedAt: Infinity,
+  lastChangedAt: 0,
+  firstMs: Infinity,
+  evidence: 'tombstones',
+};
 
 /**
  * Tells from the nodes' changes and marks (./marks.ts) who has written each key since a moment. It may get a change from
@@ -48,7 +58,7 @@ export class KeyWriters {
   private readonly clients = new Map<ObjectKey, ClientWrites>();
   private readonly own = new Map<ObjectKey, OwnWrite[]>();
   /** The counters of the dots that do not count as changes by clients. */
-  private readonly marked = new Map<Partition, Map<Actor, Set<number>>>();
+  private readonly marked = new Map<Partition, Map<Actor, Counters>>();
   /** These count as changes by clients, unless another node's mark for them arrives. */
   private readonly unmarked = new Map<ObjectKey, Unmarked[]>();
   private settledMs = Number.NEGATIVE_INFINITY;
@@ -85,9 +95,9 @@ export class KeyWriters {
 
   /** These dots are no changes since the moment. */
   exempt(partition: Partition, dots: Iterable<Dot>): void {
-    const byActor = this.marked.get(partition) ?? new Map<Actor, Set<number>>();
+    const byActor = this.marked.get(partition) ?? new Map<Actor, Counters>();
     this.marked.set(partition, byActor);
-    for (const { actor, counter } of dots) byActor.set(actor, (byActor.get(actor) ?? new Set<number>()).add(counter));
+    for (const { actor, counter } of dots) byActor.set(actor, (byActor.get(actor) ?? new Counters()).add(counter));
   }
 
   takeChange({ partition, key, dots, leavesTombstones = false }: RecordedWrite, { timestamp, ms }: Recorded): void {
@@ -129,11 +139,28 @@ function withChange(writes = NO_WRITES, { timestamp, ms }: Recorded, evidence: C
   return {
     deletedAt: writes.deletedAt,
     changedAt: timestamp === NO_TIMESTAMP ? writes.changedAt : Math.min(writes.changedAt, timestamp),
+    lastChangedAt: Math.max(writes.lastChangedAt, timestamp),
     firstMs: Math.min(writes.firstMs, ms),
     evidence: EVIDENCE.indexOf(evidence) > EVIDENCE.indexOf(writes.evidence) ? evidence : writes.evidence,
   };
 }
 
-function withDelete({ deletedAt, changedAt, firstMs } = NO_WRITES, { timestamp, ms }: Recorded): ClientWrites {
-  return { deletedAt: Math.min(deletedAt, timestamp), changedAt, firstMs: Math.min(firstMs, ms), evidence: 'declared' };
+function withDelete(writes = NO_WRITES, { timestamp, ms }: Recorded): ClientWrites {
+  const [deletedAt, firstMs] = [Math.min(writes.deletedAt, timestamp), Math.min(writes.firstMs, ms)];
+  return { ...writes, deletedAt, firstMs, evidence: 'declared' };
+}
+
+/** A set of counters as a sparse bitmap. A day of deletes has many millions, and they lie close together. */
+class Counters {
+  private readonly words = new Map<number, number>();
+
+  add(counter: number): this {
+    const index = Math.floor(counter / WORD_BITS);
+    this.words.set(index, (this.words.get(index) ?? 0) | (1 << (counter % WORD_BITS)));
+    return this;
+  }
+
+  has(counter: number): boolean {
+    return ((this.words.get(Math.floor(counter / WORD_BITS)) ?? 0) & (1 << (counter % WORD_BITS))) !== 0;
+  }
 }

@@ -28,7 +28,7 @@ export class Marker implements RemovalRecorder {
   }
 
   get recordsAlone(): boolean {
-    return this.deps.recording() !== undefined && !this.deps.hasFormat(FIRST_WITH_CUTS);
+    return this.deps.recording()?.backlog.isStamped === false;
   }
 
   onInstalled(partition: Partition, key: ObjectKey, before: Container, change: PendingChange): void {

@@ -41,6 +41,10 @@ const UNDO_KEY = new RegExp(`^undo-([0-9a-f]{${UNDO_ID_DIGITS}})-`);
 export const idempotencyKeyOfUndo = (undo: string, uuidOrHash: string): string =>
   `undo-${undo}-${uuidOrHash.slice(0, UUID_CHARS)}`;
 
+/** A key that is derived from that of an undo's write must still name the undo. */
+export const keepingUndo = (idempotencyKey: string, derived: string): string =>
+  (UNDO_KEY.exec(idempotencyKey)?.[0] ?? '') + derived;
+
 export function authorshipOfWrite(
   dots: readonly Dot[],
   idempotencyKey: string | undefined,

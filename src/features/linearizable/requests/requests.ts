@@ -162,12 +162,11 @@ export async function writeLinearizable(
   const { recordsAlone } = deps.removals;
   const outcome = await coordinate(deps, request, total, write, batchSize, times.sent);
   const { verdict, current, quorum } = outcome;
-  if (recordsAlone && verdict === 'unneeded' && isRemoval(deps, request))
-    deps.removals.recordAlone(objectKey(bucket, request.key));
   if (verdict === 'late') throw leaseEnded();
   const found = valueIn(current);
   if (verdict === 'mismatch') throw idempotencyMismatch();
   if (verdict === 'unmet') throw await conditionFailure(deps, request, found);
+  if (recordsAlone && isRemoval(deps, request)) deps.removals.recordAlone(objectKey(bucket, request.key));
   if (change === deps.touch) return resultOfTouch(write, outcome);
   if (change instanceof IncrementUpdate) {
     if (verdict === 'unneeded') throw refusalOf(change, found);

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { keepingUndo } from '../../../features/backups/changes/marks.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { WritePiece } from '../../serving/piece-write.ts';
 import { valueBytesMax } from '../../serving/value-limit.ts';
@@ -25,7 +26,10 @@ export const writePiece: WritePiece = async (service, { piece, replaces, ttlMs, 
 
 /** An update's receipt has no hash of the request. Without this one, another piece could pass for a retry. */
 const keyOfUpdate = (idempotencyKey: string, input: Uint8Array): string =>
-  createHash('sha256').update(input).update(idempotencyKey, 'latin1').digest().subarray(0, 16).toString('base64url');
+  keepingUndo(
+    idempotencyKey,
+    createHash('sha256').update(input).update(idempotencyKey, 'latin1').digest().subarray(0, 16).toString('base64url'),
+  );
 
 function errorOf(reply: Failure): StoreError {
   if (isWrongType(reply))
