@@ -262,7 +262,11 @@ describe('quorate dump', () => {
 
   it('says when keys are missing, with exit code 5', async () => {
     const listing = { items: [], cursor: null, complete: false };
-    const server = await CannedServer.start(() => ({ status: 200, body: JSON.stringify(listing) }));
+    const server = await CannedServer.start(() => ({
+      status: 200,
+      headers: { 'quorate-properties': '{}' },
+      body: JSON.stringify(listing),
+    }));
     const { code, stderr } = await quorate(['dump', 'b', '--url', server.address]);
     const file = join(folder, 'earlier.ndjson');
     writeFileSync(file, 'earlier');
