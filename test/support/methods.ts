@@ -50,4 +50,6 @@ export const METHOD = {
   fetchScript: 62,
   keepScript: 63,
   flushScripts: 64,
+  acceptRemoval: 70,
+  acceptRemovalAll: 71,
 } as const;
