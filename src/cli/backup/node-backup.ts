@@ -1,7 +1,6 @@
 import { credentialsOf } from '../../client/requests/credentials.ts';
 import { openStream } from '../../client/requests/open-stream.ts';
 import { readableSize } from '../../core/text/readable-size.ts';
-import { BackupReader } from '../../features/backups/backup-reader.ts';
 import { type ReceivedCopy, receiveCopy, sealCopy } from '../../features/backups/backup-transfer.ts';
 import type { FoundBackup } from '../../features/backups/restored-cluster.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
@@ -41,7 +40,7 @@ export async function copyNode(
   const { body, headers } = await openStream(url, '/v1/backup', signal, credentialsOf(address));
   const objects = Number(headers.get('quorate-objects') ?? 0);
   const copy = await receiveCopy(chunksOf(url, body, signal), state, checksum32, track('objects received', objects));
-  const identity = storedIdentity(BackupReader.ofTable(state, checksum32));
+  const identity = storedIdentity({ meta: (name) => copy.marks.find(({ key }) => key === name)?.value });
   if (identity === undefined) throw new FatalError(`the backup from ${url} does not say which node it is of`);
   return { ...copy, identity, objects };
 }

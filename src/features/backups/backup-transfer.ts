@@ -27,6 +27,8 @@ export interface ReceivedCopy {
   readonly table: BackupTable;
   readonly checksum32: Checksum32;
   readonly metadata: BackupMetadata;
+  /** The other records that make it a backup. A table with only some of them would pass for a data folder. */
+  readonly marks: readonly MetaChange[];
 }
 
 /** Writes a node's stream to an empty table. Errors: FatalError. */
@@ -38,17 +40,16 @@ export async function receiveCopy(
 ): Promise<ReceivedCopy> {
   const table = new BackupTable(state, checksum32);
   const marks = await received(chunks, table, checksum32, step);
-  table.putMeta(marks.filter(({ key }) => key !== BACKUP));
   await table.flush();
   const metadata = decodeMetadata(marks.find(({ key }) => key === BACKUP)?.value ?? new Uint8Array(0));
-  return { state, table, checksum32, metadata };
+  return { state, table, checksum32, metadata, marks: marks.filter(({ key }) => key !== BACKUP) };
 }
 
 /** Verifies the copy, and only then marks it as a backup. Errors: FatalError. */
 export async function sealCopy(copy: ReceivedCopy, step: Step): Promise<BackupMetadata & BackupTotals> {
   const { objects, highestGrant } = await readThrough(BackupReader.ofTable(copy.state, copy.checksum32), step);
   const metadata = { ...copy.metadata, objects, highestGrant };
-  copy.table.putMeta([{ key: BACKUP, value: encodeMetadata(metadata) }]);
+  copy.table.putMeta([...copy.marks, { key: BACKUP, value: encodeMetadata(metadata) }]);
   await copy.table.flush();
   return metadata;
 }

@@ -1,6 +1,7 @@
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
 import { CatchUp } from '../../../replication/membership/joining/catch-up.ts';
 import { foundersRecord } from '../../../replication/membership/joining/data-folder.ts';
+import { BackupReader } from '../backup-reader.ts';
 import type { ReceivedCopy, Step } from '../backup-transfer.ts';
 import { backupMetadataOf } from '../changes/metadata-history.ts';
 import { ChainCursor } from './chain-cursor.ts';
@@ -20,9 +21,11 @@ export async function foldChanges(
   try {
     const node = await cursor.advance(ReplayLayer.into(copy), { kind: 'cut', timestamp }, step);
     const metadata = { ...backupMetadataOf(node.metadata, takenMs), gaps: copy.metadata.gaps };
-    copy.table.putMeta([foundersRecord(metadata.state.members), CatchUp.ofBackup(metadata.copiedIn)]);
-    await copy.table.flush();
-    return { ...copy, metadata };
+    const folded = BackupReader.ofTable(copy.state, copy.checksum32);
+    const unchanged = copy.marks.filter(({ key }) => folded.meta(key) === undefined);
+    const atCut = [foundersRecord(metadata.state.members), CatchUp.ofBackup(metadata.copiedIn)];
+    const marks = [...unchanged.filter(({ key }) => !atCut.some((one) => one.key === key)), ...atCut];
+    return { ...copy, metadata, marks };
   } finally {
     await cursor.close();
   }
