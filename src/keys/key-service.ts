@@ -8,15 +8,19 @@ import {
 } from '../features/linearizable/requests/requests.ts';
 import type { ListingDeps } from '../features/listings/key-search.ts';
 import { listKeys } from '../features/listings/listing.ts';
+import type { Transactions } from '../features/transactions/transactions.ts';
 import { StoreError } from '../platform/contracts/errors.ts';
 import type {
   BucketPage,
   GetRequest,
   GetResult,
+  GetTogetherRequest,
   KeyApi,
   KeyCount,
   ListKeysRequest,
   ListKeysResult,
+  TransactionRequest,
+  TransactionResult,
   UsageOfBucket,
   WriteRequest,
   WriteResult,
@@ -26,6 +30,7 @@ import {
   isUninformed,
   requireClientView,
   whyNoCoordinator,
+  withTimeLeft,
 } from '../replication/coordinator/outdated-view.ts';
 import { readEventual } from '../replication/coordinator/read/eventual-reads.ts';
 import { type Recovery, RestartableRequest, type WriteTimes } from '../replication/coordinator/restartable-request.ts';
@@ -33,6 +38,8 @@ import { touchEventual } from '../replication/coordinator/write/eventual-touches
 import { type EventualDeps, writeEventual } from '../replication/coordinator/write/eventual-writes.ts';
 import { requireMajorityRead } from '../replication/coordinator/write/read-level.ts';
 import { mayBeDeleted } from '../replication/replica/deleted-buckets.ts';
+
+type NamedKey = Pick<GetRequest, 'bucket' | 'key'>;
 
 /** How much a page lacks: nothing, some of the owners that it tried for, or keys. */
 function shortfallOf({ isComplete, isDegraded }: ListKeysResult): number {
@@ -47,6 +54,7 @@ export class KeyService implements KeyApi {
     private readonly eventual: EventualDeps,
     private readonly linearizable: LinearizableDeps,
     private readonly listing: ListingDeps,
+    private readonly transactions: Transactions,
   ) {}
 
   get(request: GetRequest): Promise<GetResult> {
@@ -68,6 +76,14 @@ export class KeyService implements KeyApi {
     batched.store.sendAll();
     this.linearizable.forwards.sendAll();
     return results;
+  }
+
+  async transact(request: TransactionRequest): Promise<TransactionResult> {
+    return this.transactions.transact(await this.whenAllReady(request, request.items));
+  }
+
+  async getTogether(request: GetTogetherRequest): Promise<readonly GetResult[]> {
+    return this.transactions.getTogether(await this.whenAllReady(request, request.keys));
   }
 
   servingOrder(bucket: string, keys: readonly string[]): Iterable<number> {
@@ -114,13 +130,24 @@ export class KeyService implements KeyApi {
   }
 
   /** As `whenCurrent`, but after this node's replica of the key is in memory. */
-  private whenReady({ bucket, key }: GetRequest | WriteRequest, isCold: boolean): Promise<boolean> | undefined {
+  private whenReady({ bucket, key }: NamedKey, isCold: boolean): Promise<boolean> | undefined {
     const { self, store, properties, currentView, partitionOf } = this.eventual;
     if (!isCold) return properties.whenCurrent();
     const object = objectKey(bucket, key);
     const partition = partitionOf(object);
     const prefetch = currentView()?.owns(self, partition) ? store.prefetch(partition, object) : undefined;
     return prefetch === undefined ? properties.whenCurrent() : prefetch.then(() => properties.whenCurrent() ?? true);
+  }
+
+  /** The request with the rest of its timeout. Errors: as `afterWait`. */
+  private async whenAllReady<T extends { timeoutMs: number }>(request: T, keys: readonly NamedKey[]): Promise<T> {
+    const { timeoutMs } = request;
+    const waits = keys.flatMap((one) => {
+      const current = this.whenReady(one, this.eventual.store.isCold);
+      return current === undefined ? [] : [afterWait(this.eventual, current, { ...one, timeoutMs })];
+    });
+    if (waits.length === 0) return request;
+    return withTimeLeft(request, Math.min(...(await Promise.all(waits)).map((rest) => rest.timeoutMs)));
   }
 
   private writeWhenReady(request: WriteRequest, batchSize: number, isCold: boolean): Promise<WriteResult> {

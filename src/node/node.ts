@@ -71,6 +71,7 @@ export function createNode(config: ClusterConfig, self: NodeId, ports: NodePorts
     hints: replica.hints,
     retention: () => retentionOf(coordinator.deps),
     promises: features.linearizable.promises,
+    transactions: features.transactions.counts,
     hlc: replica.hlc,
     handoff: repair.handoff,
     expiry: repair.expiry,

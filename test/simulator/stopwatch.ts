@@ -80,6 +80,8 @@ export class Stopwatch {
         this.time('listing', `${request.bucket} at ${node}`, ending);
         return result;
       },
+      transact: (request) => keys.transact(request),
+      getTogether: (request) => keys.getTogether(request),
       expectsLargePatches: (bucket) => keys.expectsLargePatches(bucket),
       isIndexed: (bucket) => keys.isIndexed(bucket),
       servingOrder: (...batch) => keys.servingOrder(...batch),

@@ -202,6 +202,15 @@ export class MemoryNodeApi implements admin.NodeApi, api.KeyApi {
     return { ...this.countsOf(bucket), missingPartitions: 0 };
   }
 
+  /** Transactions are tested on whole nodes. */
+  async transact(): Promise<never> {
+    throw new StoreError('not-supported', 'this store has no transactions');
+  }
+
+  getTogether(): Promise<never> {
+    return this.transact();
+  }
+
   async countKeys(bucket: string): Promise<api.KeyCount> {
     return { keys: this.countsOf(bucket).keys, uncounted: [] };
   }

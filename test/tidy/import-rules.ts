@@ -21,7 +21,12 @@ const LAYERS: readonly (readonly string[])[] = [
   ['platform/scheduling', 'platform/encoding'],
   ['platform/rpc', 'platform/system', 'platform/config', 'storage'],
   ...within('replication', [['membership'], ['replica'], ['repair'], ['coordinator', 'recovery']]),
-  ...within('features', [['linearizable'], ['collections'], ['listings'], ['feeds', 'buckets', 'backups']]),
+  ...within('features', [
+    ['linearizable'],
+    ['collections', 'transactions'],
+    ['listings'],
+    ['feeds', 'buckets', 'backups'],
+  ]),
   ['keys', 'admin'],
   ['client', 'server/serving'],
   ['server/http', 'server/redis', 'cli', 'ui'],

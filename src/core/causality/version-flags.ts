@@ -5,6 +5,8 @@ export const FORMAT = 2;
 export const FORMAT_WITH_TOUCH = 3;
 /** A tombstone with a page of marks at the end of its head. Since folder format 10. */
 export const FORMAT_WITH_MARKS = 4;
+/** A linearizable version with a transaction's lock at the end of its head. Since folder format 11. */
+export const FORMAT_WITH_LOCK = 5;
 /** Legacy: release 0.1.0, with timestamps in ms and no flags. It can go once its data need not be opened. */
 export const FORMAT_1 = 1;
 
@@ -27,7 +29,7 @@ export const HAS_RECEIPT_CHUNK = 64;
 export const hasAnyFlag = (version: Uint8Array, flags: number): boolean =>
   hasFlags(version[0] ?? 0) && ((version[1] ?? 0) & flags) !== 0;
 
-export const hasFlags = (format: number): boolean => format >= FORMAT && format <= FORMAT_WITH_MARKS;
+export const hasFlags = (format: number): boolean => format >= FORMAT && format <= FORMAT_WITH_LOCK;
 
 /** No context covers such a sibling: see `src/core/idempotency/mark-pages.ts`. */
 export const isMarkPage = ({ version }: { readonly version: Uint8Array }): boolean => version[0] === FORMAT_WITH_MARKS;

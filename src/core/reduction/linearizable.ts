@@ -1,8 +1,8 @@
 import { compareDots } from '../causality/dot.ts';
 import type { Sibling, Siblings } from '../causality/sibling-list.ts';
-import { ballotTimestampOf, isLinearizable, isTombstone } from '../versions/encoded-version.ts';
+import { ballotTimestampOf, isLinearizable, isLocked, isTombstone } from '../versions/encoded-version.ts';
 import type { SiblingKind } from '../versions/kind.ts';
-import { headOf, isExpired } from '../versions/version.ts';
+import { headOf, isExpired, lockDueMsOf } from '../versions/version.ts';
 import { valueKind } from './value.ts';
 
 /** Versions that Paxos has accepted, in linearizable buckets. The highest ballot wins. */
@@ -10,9 +10,16 @@ export const linearizableKind: SiblingKind = {
   reduce: (siblings) => [latestOf(siblings)],
   visible: (siblings, lwwUntil, nowMs) => valueKind.visible([latestOf(siblings)], lwwUntil, nowMs),
   permanent: valueKind.permanent,
-  /** An expired value stays until Paxos has chosen its delete. A tombstone goes once every owner has it. */
+  /**
+   * An expired value stays until Paxos has chosen its delete. A tombstone goes once every owner has it. A locked version
+   * stays until its unlock (rule only-unlock-changes).
+   */
   withoutExpired: (siblings, _lwwUntil, nowMs, isStable) => {
     const sibling = latestOf(siblings);
+    if (isLocked(sibling.version)) {
+      const dueMs = lockDueMsOf(sibling.version);
+      return { siblings: [sibling], blockedSinceMs: dueMs <= nowMs ? dueMs : undefined };
+    }
     const head = headOf(sibling.version);
     if (!isExpired(head, nowMs)) return { siblings: [sibling], blockedSinceMs: undefined };
     if (head.isTombstone && isStable(head.timestamp, sibling.dot)) return { siblings: [], blockedSinceMs: undefined };

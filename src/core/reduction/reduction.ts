@@ -31,13 +31,14 @@ import {
   hasCrdtEntries,
   isCollectable,
   isLinearizable,
+  isLocked,
   isPermanent,
   isTombstone,
   mayExpire,
 } from '../versions/encoded-version.ts';
 import type { ExpiryResult, IsStable, SiblingKind } from '../versions/kind.ts';
 import { crdtEntriesIn, valuesIn } from '../versions/sibling-stats.ts';
-import { timestampOf } from '../versions/version.ts';
+import { lockDueMsOf, timestampOf } from '../versions/version.ts';
 import { linearizableKind } from './linearizable.ts';
 import { valueKind } from './value.ts';
 
@@ -96,6 +97,7 @@ export function masksOlder(sibling: Sibling, lwwUntil: Timestamp): boolean {
 
 /** The earliest time at which a collectable sibling may be dropped. A set may have thousands that expire. */
 export function dueMsOf({ version }: Sibling): number | undefined {
+  if (isLocked(version)) return lockDueMsOf(version);
   if (mayExpire(version)) return expiryIn(version);
   return isTombstone(version) ? timestampMs(timestampOf(version)) + IN_FLIGHT_MS_MAX : undefined;
 }

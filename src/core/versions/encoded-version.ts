@@ -3,6 +3,7 @@ import {
   EXPIRES,
   FORMAT,
   FORMAT_1,
+  FORMAT_WITH_LOCK,
   HAS_READ_MAJORITY,
   HAS_RECEIPT_CHUNK,
   HAS_RECEIPTS,
@@ -31,6 +32,7 @@ export function isPlain(version: Uint8Array): boolean {
 
 /** Whether the version is a plain value that never expires. As the only sibling, it is visible at every owner. */
 export function isPermanent(version: Uint8Array): boolean {
+  if (isLocked(version)) return false;
   return version[0] === FORMAT_1 || ((version[1] ?? 0) & (EXPIRES | IS_TOMBSTONE | IS_CRDT_ENTRY)) === 0;
 }
 
@@ -52,6 +54,8 @@ export function isLinearizable(version: Uint8Array): boolean {
   return hasAnyFlag(version, IS_LINEARIZABLE);
 }
 
+export const isLocked = (version: Uint8Array): boolean => version[0] === FORMAT_WITH_LOCK;
+
 function hasReceiptChunk(version: Uint8Array): boolean {
   return isLinearizable(version) && hasAnyFlag(version, HAS_RECEIPT_CHUNK);
 }
@@ -60,9 +64,9 @@ export function isTombstone(version: Uint8Array): boolean {
   return hasAnyFlag(version, IS_TOMBSTONE);
 }
 
-/** Whether the version may go without a write that covers it: it expires, or is a tombstone or a removal. */
+/** Whether the version may go without a write that covers it: it expires, or is a tombstone, a removal or locked. */
 export function isCollectable(version: Uint8Array): boolean {
-  return hasAnyFlag(version, EXPIRES | IS_TOMBSTONE);
+  return hasAnyFlag(version, EXPIRES | IS_TOMBSTONE) || isLocked(version);
 }
 
 /** Whether the version removes CRDT entries that its coordinator had not seen. */

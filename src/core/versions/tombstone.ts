@@ -2,9 +2,11 @@ import { ByteReader, DecodeError } from '../bytes.ts';
 import type { Container } from '../causality/container.ts';
 import { readDot } from '../causality/dot.ts';
 import { readDotSet } from '../causality/dot-set.ts';
-import { isReceiptPage, isTombstone } from './encoded-version.ts';
+import { isLocked, isReceiptPage, isTombstone } from './encoded-version.ts';
 
-const mayBeVisible = (version: Uint8Array): boolean => !isTombstone(version) && !isReceiptPage(version);
+/** A locked tombstone may have a value that is committed already. */
+const mayBeVisible = (version: Uint8Array): boolean =>
+  (!isTombstone(version) && !isReceiptPage(version)) || isLocked(version);
 
 /** Whether the container has only tombstones, receipts or a context. */
 export const hasOnlyTombstones = ({ siblings }: Container): boolean =>

@@ -7,6 +7,7 @@ import {
   EXPIRES,
   FORMAT,
   FORMAT_1,
+  FORMAT_WITH_LOCK,
   FORMAT_WITH_MARKS,
   FORMAT_WITH_TOUCH,
   HAS_ORIGINS,
@@ -64,6 +65,8 @@ export interface VersionHead {
   readonly replacedWinner: Winner | undefined;
   /** In a page of marks: their encoded receipts, as a view ({@link ../idempotency/mark-pages.ts}). */
   readonly marks?: Uint8Array | undefined;
+  /** In linearizable buckets: the encoded lock of a transaction, as a view ({@link ./lock.ts}). */
+  readonly lock?: Uint8Array | undefined;
 }
 
 /** The place of a checked put or delete in the order of racing writes ({@link ../races/winners.ts}). */
@@ -141,12 +144,14 @@ export function encodeVersion(version: NewVersion): Uint8Array {
   else if (hasRank) writeWinner(out.varint(rank), replacedWinner);
   if (origins !== undefined) out.bytes(origins);
   if (marks !== undefined) out.bytes(marks);
+  if (version.lock !== undefined) out.bytes(version.lock);
   out.string(contentType).varint(meta.length);
   for (const [name, text] of meta) out.string(name).string(text);
   return out.raw(value).copy();
 }
 
-function formatOf({ touch, marks }: NewVersion): number {
+function formatOf({ touch, marks, lock }: NewVersion): number {
+  if (lock !== undefined) return FORMAT_WITH_LOCK;
   if (marks !== undefined) return FORMAT_WITH_MARKS;
   return touch === undefined ? FORMAT : FORMAT_WITH_TOUCH;
 }
@@ -176,19 +181,25 @@ export function decodeVersion(bytes: Uint8Array, receiptsMax = Number.POSITIVE_I
     majorityZone,
     replacedWinner: head.replacedWinner,
     marks: head.marks,
+    lock: head.lock,
     contentType,
     meta,
     value: source.rest(),
   };
 }
 
-/** The size of a version's value, content type and metadata. 0 for a delete, and for a version that cannot be read. */
+/**
+ * The size of a version's value, content type and metadata, and of those in its lock. 0 for a delete, and for a version
+ * that cannot be read.
+ */
 export function contentBytesOf(version: Uint8Array): number {
   const source = new ByteReader(version);
   try {
-    if (readHead(source, 0).isTombstone) return 0;
+    const { isTombstone, lock } = readHead(source, 0);
+    const lockedBytes = lock === undefined ? 0 : varintAt(lock, afterVarint(lock, 0));
+    if (isTombstone) return lockedBytes;
     const head = pagedHeadIn(version);
-    return head === undefined ? source.remaining : PAGED_BYTES_MIN + totalsOfHead(head).contentBytes;
+    return lockedBytes + (head === undefined ? source.remaining : PAGED_BYTES_MIN + totalsOfHead(head).contentBytes);
   } catch (error) {
     if (error instanceof DecodeError) return 0;
     throw error;
@@ -238,6 +249,9 @@ export function openCrdtEntry(version: Uint8Array): { readonly head: VersionHead
 
 /** Never fails: a version that cannot be read has no timestamp and no expiry, so that nothing drops it. */
 export const headOf = (version: Uint8Array): VersionHead => headWithReceipts(version, 0);
+
+/** When the version's lock is overdue, in ms since 1970. Never fails, like {@link headOf}. */
+export const lockDueMsOf = (locked: Uint8Array): number => varintAt(headOf(locked).lock ?? NO_CONTENT.value, 0);
 
 /** Reads no further, and so spares the walk over the receipts. Never fails, like {@link headOf}. */
 export function timestampOf(version: Uint8Array): Timestamp {
@@ -337,6 +351,7 @@ function readHead(source: ByteReader, receiptsMax = Number.POSITIVE_INFINITY): H
     majorityZone,
     replacedWinner,
     marks: format === FORMAT_WITH_MARKS ? source.bytes() : undefined,
+    lock: format === FORMAT_WITH_LOCK ? source.bytes() : undefined,
   };
 }
 
@@ -375,4 +390,5 @@ const UNKNOWN_HEAD: HeadWithReceipts = {
   majorityZone: undefined,
   replacedWinner: undefined,
   marks: undefined,
+  lock: undefined,
 };

@@ -18,13 +18,14 @@ import { isTouchInput, touchUpdate } from './paxos/touch-update.ts';
 import { AcceptorCalls } from './proposer/acceptor-calls.ts';
 import { LinearizableExpiry } from './proposer/expiry.ts';
 import { KeyQueues } from './proposer/key-queues.ts';
+import { LockQueues, type Settle } from './proposer/lock-queues.ts';
 import { OwnVersions } from './proposer/own-versions.ts';
 import { PromiseResolver } from './proposer/promise-resolver.ts';
 import { checkCapacity } from './proposer/proposal-storage.ts';
 import { AGREE, linearizableHandler } from './requests/forwarded-tasks.ts';
 import { LargePatches } from './requests/large-patches.ts';
 import { patchSettings } from './requests/patches.ts';
-import { Proposers } from './requests/proposers.ts';
+import { enqueueAll, Proposers } from './requests/proposers.ts';
 import type { CollectionValues, LinearizableDeps } from './requests/requests.ts';
 
 interface Deps
@@ -32,6 +33,7 @@ interface Deps
     Pick<LinearizableDeps, 'versions' | 'valueBytes' | 'readUpdate' | 'checksum32' | 'removals'> {
   readonly logger: Logger;
   readonly onFatal: (error: Error) => void;
+  readonly settle: Settle;
   /** Pages are stored on the same quorums as versions, so collections need to know the acceptors. */
   collectionsOn(acceptorCalls: AcceptorCalls): CollectionValues;
 }
@@ -57,6 +59,7 @@ export function createLinearizable(core: Deps) {
     archive,
     promises,
     queues: new KeyQueues(clock, store),
+    lockQueues: new LockQueues({ ...core, requeue: (requests) => enqueueAll(deps, [...requests]) }),
     acceptorCalls,
     collections,
     touch,
@@ -84,7 +87,7 @@ export function createLinearizable(core: Deps) {
     promises,
     histories,
     resolver: new PromiseResolver(deps, promises),
-    expiry: new LinearizableExpiry(deps),
+    expiry: new LinearizableExpiry(deps, core.settle),
     onCaughtUp: (partition: Partition) => promises.onDataLoss(partition, floorAfterLoss(hlc.last, peerClocks.nowMs())),
   };
 }

@@ -112,7 +112,7 @@ export class KeySearch {
     const way = this.wayFor(round, limit);
     const found = await this.askOwners(round, limit, way);
     if (found === undefined) return undefined;
-    if (!found.isComplete && hasDots(found)) {
+    if (!found.isComplete && this.mayAskWitnesses && hasDots(found)) {
       // Only a witness is left of some partition, so a read of its keys would miss the quorum too.
       this.mayAskWitnesses = false;
       return (await this.findPage(start, limit)) ?? found;

@@ -4,6 +4,7 @@ import { versionBytes } from '../../core/causality/container.ts';
 import type { DotSet } from '../../core/causality/dot-set.ts';
 import type { Epoch, ObjectKey, Partition } from '../../core/ids.ts';
 import { hasAllHeads } from '../../core/reduction/outline.ts';
+import { hasLock } from '../../core/versions/lock.ts';
 import { StoreError } from '../../platform/contracts/errors.ts';
 import type { StoredObject } from '../../platform/contracts/ports.ts';
 import type { CoordinatorDeps } from '../../replication/coordinator/coordinator-deps.ts';
@@ -57,6 +58,9 @@ export function scannedKey(
 ): ScannedKey | undefined {
   const { partition } = replica;
   const stored = unlessDamaged(replica, key, () => decodeStored(partition, object));
+  // Its transaction may have committed. A key that is listed only with a dot gets a read, which waits for the unlock.
+  const locked = stored?.siblings.find(hasLock);
+  if (locked !== undefined) return { partition, key, container: undefined, dot: locked.dot };
   if (stored === undefined || replicas.visible(key, stored.siblings).length === 0) return undefined;
   const dot = isWitness && !isOutline ? witnessDot(stored.siblings) : undefined;
   if (dot !== undefined) return { partition, key, container: undefined, dot };

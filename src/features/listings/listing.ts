@@ -159,7 +159,7 @@ class ListedPage {
     return new Map(await Promise.all(reads));
   }
 
-  /** Whether the entry lacks its value: only witnesses have listed the key, or the value has pages. */
+  /** Whether the entry lacks its value: only witnesses have listed the key, it is locked, or the value has pages. */
   private mustRead(entry: ListedKey): boolean {
     if (entry.dot !== undefined) return true;
     return this.request.values === true && !this.search.isEventual && hasPagedValue(entry);

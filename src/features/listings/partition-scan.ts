@@ -1,5 +1,6 @@
 import { bucketOf, keyOf, type ObjectKey, objectKey, type Partition } from '../../core/ids.ts';
-import { isPageKey, PAGES_BUCKET } from '../../core/pages/page-keys.ts';
+import { isPageKey } from '../../core/pages/page-keys.ts';
+import { isRecordKey } from '../../core/ring/record-keys.ts';
 import type { StoredObject } from '../../platform/contracts/ports.ts';
 import type { CoordinatorDeps } from '../../replication/coordinator/coordinator-deps.ts';
 import type { DamagedKeys } from '../../replication/replica/partition/damaged-records.ts';
@@ -95,8 +96,9 @@ export class PartitionScan implements KeySource {
       this.isDone = true;
       return;
     }
-    this.lastKey = isPageKey(key) ? order.afterPrefix(objectKey(PAGES_BUCKET, '')) : key;
-    if (isPageKey(key)) return;
+    const isHidden = isPageKey(key) || isRecordKey(key);
+    this.lastKey = isHidden ? order.afterPrefix(objectKey(bucketOf(key), '')) : key;
+    if (isHidden) return;
     const scanned = scannedKey(this.deps, replica, stored, listed, this.isWitness);
     if (scanned === undefined) this.hidden++;
     else if (listed !== 'buckets') this.found.push(scanned);

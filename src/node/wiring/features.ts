@@ -7,6 +7,7 @@ import { createCollections } from '../../features/collections/create-collections
 import { createFeeds } from '../../features/feeds/create-feeds.ts';
 import { createLinearizable } from '../../features/linearizable/create-linearizable.ts';
 import { createListings } from '../../features/listings/create-listings.ts';
+import { Transactions } from '../../features/transactions/transactions.ts';
 import { KeyService } from '../../keys/key-service.ts';
 import type { ReplicaObserver } from '../../replication/replica/partition/partition-replica.ts';
 import { createRedisSharing } from '../../server/redis/create-sharing.ts';
@@ -38,11 +39,13 @@ export function createFeatures(
     checksum32: ports.checksum32,
     onFatal: ports.onFatal,
     collectionsOn: collections.valuesOn,
+    settle: (key, lock) => transactions.settle(key, lock),
     versions,
     removals: changes.marker,
     valueBytes: config.limits.valueBytes,
     readUpdate: (input, key) => readUpdate(input, replicas.capacity.valueBytesOf(key)),
   });
+  const transactions: Transactions = new Transactions({ ...linearizable.deps, requestMs: config.timeouts.requestMs });
   const pageSweeper = collections.attachTo(linearizable.deps);
 
   const feeds = createFeeds(linearizable.deps, ownerQueries);
@@ -63,12 +66,13 @@ export function createFeatures(
   const purge = new BucketPurge({ ...common, replicas, hints, promises, histories, report });
 
   const backups = new BackupSource({ ...common, hints, hlc, nowMs, checksum32: ports.checksum32, appliedIndex });
-  const keys = new KeyService(eventual, linearizable.deps, listing);
+  const keys = new KeyService(eventual, linearizable.deps, listing, transactions);
   const redis = createRedisSharing(deps);
   return {
     keys,
     indexes: listing.indexes,
     linearizable,
+    transactions,
     pageSweeper,
     feeds,
     buckets,
@@ -86,6 +90,7 @@ export const replicaObserver = (features: () => Features): ReplicaObserver => ({
   onChanged(partition, key, before, after) {
     features().pageSweeper.backlog.changed(partition, key, before, after);
     features().linearizable.archive.onStored(key, after.siblings[0], before.siblings[0]);
+    features().linearizable.deps.lockQueues.onChanged(key, after.siblings);
     features().indexes.onChanged(partition, key, after);
     features().feeds.onKeyChanged(key);
   },

@@ -71,6 +71,7 @@ export function createLifecycle({ config, ports, membership, common }: NodeBase,
       expiry.stop();
       lwwProof.stop();
       linearizable.expiry.stop();
+      linearizable.deps.lockQueues.stop();
       pageSweeper.stop();
       indexes.stop();
       quotaPolls.stop();

@@ -102,6 +102,8 @@ export interface ErrorDetails {
   readonly field?: string;
   /** The index of the operation that has made a patch fail. */
   readonly operation?: number;
+  /** The index of the item that has made a transaction fail. */
+  readonly item?: number;
   readonly retryAfterS?: number;
   /** The current value, if a condition does not hold and the client has requested the value. */
   readonly present?: object;

@@ -5,7 +5,7 @@ import type { Timestamp } from '../../core/causality/timestamp.ts';
 import type { Condition } from '../../core/condition.ts';
 import type { SumState } from '../../core/crdt/sum-states.ts';
 import type { Epoch, NodeId } from '../../core/ids.ts';
-import type { KeyChange, Update, Updated } from '../../core/key-change.ts';
+import type { Delete, KeyChange, Operate, Put, Update, Updated } from '../../core/key-change.ts';
 import type { KeyBounds } from '../../core/key-range.ts';
 import type { Patch } from '../../core/patches/patch.ts';
 import type { CountLevel, QuorumLevel } from '../../core/quorum/quorum-spec.ts';
@@ -24,6 +24,14 @@ export interface KeyApi {
   write(request: WriteRequest): Promise<WriteResult>;
   /** Writes several keys concurrently, in no order. Each has its own outcome. */
   writeAll(requests: readonly WriteRequest[]): readonly Promise<WriteResult>[];
+  /**
+   * Applies all items or none, in linearizable buckets. Errors: those of `write`; not-ready until all members have a
+   * release with transactions; bad-parameter. That of one item has its index in `item`, and the item's own error as its
+   * `cause`.
+   */
+  transact(request: TransactionRequest): Promise<TransactionResult>;
+  /** Reads keys of linearizable buckets at one moment. Errors: as `transact`; value-too-large if all together are. */
+  getTogether(request: GetTogetherRequest): Promise<readonly GetResult[]>;
   /**
    * The indexes of the keys, in the order in which they are served fastest: partition by partition. Equal keys keep their
    * order.
@@ -248,6 +256,33 @@ export interface WriteResult {
   readonly isValueLost?: true;
   /** Set with `explain`. Errors have it in their details. */
   readonly explanation?: WriteExplanation;
+}
+
+export interface TransactionRequest extends Pick<WriteRequest, 'timeoutMs' | 'idempotencyKey' | 'ageMs'> {
+  /** Each for another key. If all are checks, they are evaluated at one moment, and nothing is remembered. */
+  readonly items: readonly TransactionItem[];
+}
+
+export interface TransactionItem extends Pick<WriteRequest, 'bucket' | 'key' | 'condition' | 'ttlMs'> {
+  /** Undefined for a check. An operation must be that of a counter. */
+  readonly change: Put | Delete | Operate | Patch | undefined;
+}
+
+export interface TransactionResult {
+  /** In the order of the request. */
+  readonly items: readonly ItemResult[];
+}
+
+export type ItemResult =
+  | { readonly kind: 'checked' | 'deleted' }
+  /** `written` has the dot and the fencing token, but no value. `sum`: the value that an increment has left. */
+  | { readonly kind: 'written'; readonly written: SiblingView; readonly sum: number | undefined }
+  /** The write was applied, but its receipt is gone, as after the deletion of its bucket. */
+  | { readonly kind: 'lost' };
+
+export interface GetTogetherRequest {
+  readonly keys: readonly Pick<GetRequest, 'bucket' | 'key'>[];
+  readonly timeoutMs: number;
 }
 
 /** How many replicas responded, and how many had to. */

@@ -64,7 +64,7 @@ export async function afterWait<T extends TimedRequest>(
 }
 
 /** The request after a wait, during which a retry has grown older (rule apply-write-once). */
-export function withTimeLeft<T extends TimedRequest>(request: T, timeoutMs: number): T {
+export function withTimeLeft<T extends Omit<TimedRequest, 'bucket'>>(request: T, timeoutMs: number): T {
   const age = request.ageMs ? { ageMs: request.ageMs + Math.ceil(request.timeoutMs - timeoutMs) } : {};
   return { ...request, timeoutMs, ...age };
 }

@@ -28,6 +28,8 @@ export function watchStaleViews(simulation: Simulation, node: NodeId, keys: KeyA
     get: (request) => watched(request, keys.get(request)),
     write: (request) => watched(request, keys.write(request)),
     writeAll: (requests) => keys.writeAll(requests).map((result, at) => watched(requests[at] as WriteRequest, result)),
+    transact: (request) => keys.transact(request),
+    getTogether: (request) => keys.getTogether(request),
     list: (request) => keys.list(request),
     expectsLargePatches: (bucket) => keys.expectsLargePatches(bucket),
     isIndexed: (bucket) => keys.isIndexed(bucket),

@@ -534,6 +534,7 @@ export class PaxosWorld {
       histories,
       archive,
       ownVersions,
+      lockQueues: { add: (request, outcome) => request.done(outcome) },
       keptReplies: at.keptReplies,
       removals: { needsQuorum: false, recordsAlone: false, onAccepted() {}, recordAlone() {} },
       acceptorCalls: { addressOf: ({ partition, key }) => ({ epoch: epoch(at.stage), partition, key }), votersOf },

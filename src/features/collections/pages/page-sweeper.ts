@@ -221,7 +221,7 @@ export class PageSweeper extends BackgroundJob {
     return new Promise((resolve, reject) =>
       enqueueRequest(
         this.deps,
-        { partition, key, ...read, needsBallot, timeoutMs: ROUND_MS },
+        { partition, key, ...read, needsBallot, passesLocks: true, timeoutMs: ROUND_MS },
         {
           done: (reply) => ('verdict' in reply ? resolve(reply.current) : reject(NO_VERDICT)),
           failed: reject,

@@ -7,6 +7,7 @@ import { consistencyOf } from '../../../core/cluster/bucket-properties.ts';
 import { bucketOf, type Epoch, type ObjectKey, type Partition } from '../../../core/ids.ts';
 import { acceptedIn } from '../../../core/reduction/linearizable.ts';
 import { pendingChange } from '../../../core/reduction/reconcile.ts';
+import { lockOf } from '../../../core/versions/lock.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { Sequence, Store } from '../../../platform/contracts/ports.ts';
 import type { MembershipView } from '../../../replication/membership/membership-view.ts';
@@ -162,9 +163,10 @@ export class Acceptors {
    * value. If it rejected, a key whose last write only a minority had space for could be neither read nor shrunk.
    */
   private spaceClaimOf({ siblings }: Container, version: Sibling): 'growing' | 'catchUp' {
-    return this.deps.store.hasSpaceFor(version.version.length) || isSuccessorOf(version, acceptedIn(siblings))
-      ? 'growing'
-      : 'catchUp';
+    if (this.deps.store.hasSpaceFor(version.version.length)) return 'growing';
+    const lock = lockOf(version);
+    const locksNewValue = lock?.write?.content !== undefined && lock.id === ballotOf(version).timestamp;
+    return locksNewValue || isSuccessorOf(version, acceptedIn(siblings)) ? 'growing' : 'catchUp';
   }
 
   /** Rejects all ballots up to the floor, and returns the causal clock. Errors: conflict, not-ready, clock-skew. */

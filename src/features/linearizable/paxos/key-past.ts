@@ -60,6 +60,8 @@ export class KeyPast {
     const recent = needsHistory ? this.history.receiptOf(idempotencyKey) : receiptOf(this.current, write);
     const found = recent ?? this.sources.lookUpArchived(this.current, idempotencyKey);
     if (typeof found !== 'string') return found;
+    // A transaction needs all its keys, so either store may vouch for it.
+    if (write.step !== undefined && found === 'absent') return undefined;
     return this.knowsAllRetries(sent, base, nowMs, found === 'absent') ? undefined : 'unknown';
   }
 

@@ -20,6 +20,7 @@ import type { Delete, Put, Update } from '../../../core/key-change.ts';
 import { isAbsent } from '../../../core/reduction/linearizable.ts';
 import { TIMEOUT_MS_MAX } from '../../../core/timeout.ts';
 import { mayExpire, writtenTimestampOf } from '../../../core/versions/encoded-version.ts';
+import { hasLock } from '../../../core/versions/lock.ts';
 import { EncodedReceipt, GENERATED_PREFIX, type Receipt } from '../../../core/versions/receipt.ts';
 import {
   decodeVersion,
@@ -33,6 +34,7 @@ import {
 import { CLOCK_SKEW_MS_MAX } from './acceptor.ts';
 import type { Ballot } from './ballot.ts';
 import { inheritedReceipts, RECEIPTS_KEPT, receiptLogOf, receiptsIn } from './linearizable-receipts.ts';
+import type { LockStep } from './lock-steps.ts';
 
 export interface LinearizableWrite {
   readonly change: Put | Delete | Update;
@@ -41,6 +43,8 @@ export interface LinearizableWrite {
   readonly idempotencyKey: string;
   /** What the receipt is to store: see {@link Receipt.tag}. */
   readonly tag: number;
+  /** Set if the write is a step of a transaction. */
+  readonly step?: LockStep | undefined;
 }
 
 /** A write whose new value does not depend on the current one. */
@@ -82,11 +86,22 @@ export function idempotencyKeyGenerator(start: () => Uint8Array): () => string {
  * - `repeated`: the write was applied before. `mismatch`: its `Idempotency-Key` belongs to another one.
  * - `unmet`: the condition does not hold. `unneeded`: nothing would change.
  * - `late`: the write is the put of a head, whose pages may have been swept.
+ * - `locked`: a transaction has locked the key. `done`: the step of a transaction has nothing left to do.
  */
 export type Verdict = (typeof VERDICTS)[number];
 
 /** The index of a verdict is its number in messages between nodes. */
-export const VERDICTS = ['change', 'read', 'repeated', 'mismatch', 'unmet', 'unneeded', 'late'] as const;
+export const VERDICTS = [
+  'change',
+  'read',
+  'repeated',
+  'mismatch',
+  'unmet',
+  'unneeded',
+  'late',
+  'locked',
+  'done',
+] as const;
 
 /** `receipt`: that of an earlier attempt of the write, if any. */
 export function verdictOn(
@@ -98,14 +113,17 @@ export function verdictOn(
   // A tag that is the short reply of an update cannot be compared. But the key of such an update is never reused.
   const isSame = receipt?.tag === write.tag || (write.change.kind === 'update' && write.change.digest === undefined);
   if (receipt !== undefined) return isSame ? 'repeated' : 'mismatch';
+  if (hasLock(current)) return 'locked';
   const value = isLive(current, nowMs) ? current : undefined;
   if (!conditionHolds(write.condition, current, value, nowMs)) return 'unmet';
+  if (write.step !== undefined) return write.step.kind === 'lock' ? 'change' : 'done';
   // A client may retry its delete after a later put. So it needs a receipt even if there is nothing to delete.
   const isUnneeded = write.change.kind === 'delete' && value === undefined && !hasClientKey(write);
   return isUnneeded ? 'unneeded' : 'change';
 }
 
-function conditionHolds(
+/** `value`: the version, if it is a live value. */
+export function conditionHolds(
   condition: Condition | undefined,
   current: Sibling | undefined,
   value: Sibling | undefined,
@@ -126,16 +144,22 @@ export function isLive(current: Sibling | undefined, nowMs: number): boolean {
   return !isAbsent(current) && !hasExpired(current, nowMs);
 }
 
-/** Whether the version is an expired value that no tombstone has replaced yet. */
+/** Whether the version is an expired value that no tombstone has replaced yet. A locked one expires after its unlock. */
 export function hasExpired(current: Sibling | undefined, nowMs: number): boolean {
   if (current === undefined || isAbsent(current) || !mayExpire(current.version)) return false;
-  return isExpired(headOf(current.version), nowMs);
+  return !hasLock(current) && isExpired(headOf(current.version), nowMs);
 }
 
 export const writeDotOf = ({ dot, version }: Sibling): Dot => dotOfWrite(dot, headWithReceipts(version, 1));
 
 /** A tombstone that no client has written may have no receipt. */
 export const lastWriteOf = (current: Sibling | undefined): Dot | undefined => receiptsIn(current)[0]?.dot;
+
+/** Whether no write and no expiry lies between two versions of a key. */
+export function isSameWrite(one: Sibling | undefined, other: Sibling | undefined): boolean {
+  const [a, b] = [lastWriteOf(one), lastWriteOf(other)];
+  return isAbsent(one) === isAbsent(other) && (a === undefined || b === undefined ? a === b : sameDot(a, b));
+}
 
 /** No receipt in the history of the version is later. */
 export const lastWrittenOf = (current: Sibling | undefined): Timestamp =>

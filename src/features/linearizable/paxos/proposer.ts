@@ -28,6 +28,7 @@ import type { Removal } from '../../../core/key-change.ts';
 import { isPaged } from '../../../core/pages/head.ts';
 import { mapWithPages, type Page } from '../../../core/pages/page.ts';
 import { isAbsent } from '../../../core/reduction/linearizable.ts';
+import { hasLock, type LockedWrite, withLock } from '../../../core/versions/lock.ts';
 import type { Receipt } from '../../../core/versions/receipt.ts';
 import type { PromiseReply } from './acceptor.ts';
 import { type Ballot, NO_BALLOT } from './ballot.ts';
@@ -39,10 +40,12 @@ import {
   isPlainWrite,
   type LinearizableWrite,
   lastWrittenOf,
+  type PlainWrite,
   type Verdict,
   verdictOn,
   withReceipt,
 } from './linearizable-write.ts';
+import { type Claim, type LockStep, verdictOnStep } from './lock-steps.ts';
 import { hasLeaseEnded } from './page-lease.ts';
 import { nextChunk } from './receipt-chunk.ts';
 import { type PageDrafts, type ProposedReply, Updates } from './updates.ts';
@@ -217,6 +220,8 @@ export class Proposer<N> {
     if (request === undefined || this.excluded.includes(index)) return { verdict: 'unknown', current };
     const { write, origin, sent } = request;
     if (write === undefined) return { verdict: 'read', current };
+    const ofStep = write.step && verdictOnStep(write.step, current);
+    if (ofStep !== undefined) return { verdict: ofStep, current };
     invariant(origin !== undefined, 'every write has an origin');
     const receipt =
       chain?.receiptOf(write.idempotencyKey) ??
@@ -331,6 +336,7 @@ export class Proposer<N> {
     const chain = new VersionChain(current, this.ballot, first, nowMs, origins, receiptChunk);
     const proposalBases = [...this.proposalBases];
     const hasUpdates = this.requests.some(({ write }) => write?.change.kind === 'update');
+    const writtenVersions: Sibling[] = [];
     const results = this.requests.map(({ write, origin }, index): RequestResult => {
       const result = this.resultOf(index, chain.current, nowMs, chain);
       const cancelled = this.originToCancel(index, result);
@@ -341,22 +347,45 @@ export class Proposer<N> {
       if (write === undefined || result.verdict !== 'change') return result;
       proposalBases[index] = { current };
       const plain = isPlainWrite(write) ? write : this.updates.toPlainWrite(write, chain.current, nowMs);
+      if (write.step !== undefined) {
+        const after = this.takeStep(chain, write.step, { ...plain, tag: write.tag }, origin);
+        if (chain.length > writtenVersions.length) writtenVersions.push(after);
+        return { ...result, current: after };
+      }
       const written = chain.write(plain, origin);
+      writtenVersions.push(written);
       if (hasUpdates) this.updates.onWritten(written, plain, write);
       return { ...result, current: written };
     });
     const isUnchanged = chain.length === 0;
     if (isUnchanged) chain.repropose();
     const proposal = chain.toProposal();
-    this.hiddenRemoval = this.local.recordsRemovals() ? hiddenRemovalIn(results) : undefined;
+    this.hiddenRemoval = this.local.recordsRemovals() ? hiddenRemovalIn(results, writtenVersions) : undefined;
     this.previousBases = this.proposalBases;
     this.proposalBases = proposalBases;
     // A reader compares ballots (`mayBeChosenLater`), so it must get the version that is chosen now.
     this.results = isUnchanged
-      ? results.map((one) => (one.verdict === 'read' ? { ...one, current: proposal } : one))
+      ? results.map((one) => (one.verdict === 'read' ? { ...one, current: asSeenBy(one, proposal) } : one))
       : results;
     this.unreachable = [];
     return proposal;
+  }
+
+  private takeStep(chain: VersionChain, step: LockStep, write: PlainWrite, origin: Timestamp | undefined): Sibling {
+    invariant(step.kind !== 'recall' && origin !== undefined, 'the step changes the key, and has an origin');
+    if (step.kind === 'unlock') return chain.unlock(step.isApplied);
+    if (step.kind === 'claim') return this.claim(chain, step, write);
+    const { record, patienceMs, lifeMs, isWrite } = step;
+    // Unlike a timestamp of the coordinator's own, the origin is known not to come from a wrong clock.
+    return chain.lock({ record, stamp: origin, patienceMs, write: isWrite ? lockedWriteOf(write) : undefined }, lifeMs);
+  }
+
+  /** The record's tombstone marks it as claimed. It is stored even if the commit is refused (rule aborts-stay). */
+  private claim(chain: VersionChain, { record, stamp, lifeMs, commit }: Claim, tombstone: PlainWrite): Sibling {
+    const mayHaveAborted = this.past.isBehindHorizon(stamp, chain.origins);
+    const aborted = chain.write(tombstone, stamp);
+    if (commit === undefined || mayHaveAborted) return aborted;
+    return chain.lock({ record, stamp, patienceMs: 0, commit }, lifeMs);
   }
 
   private get hasPatches(): boolean {
@@ -405,12 +434,18 @@ export class Proposer<N> {
 }
 
 /** A removal is hidden if it has found nothing, or if a later write of the round has replaced its tombstone. */
-function hiddenRemovalIn(results: readonly RequestResult[]): Removal | undefined {
-  const replaced = results.filter(({ verdict }) => verdict === 'change').slice(0, -1);
-  if (replaced.some(({ current }) => isAbsent(current)) || results.some(({ removal }) => removal === 'key'))
-    return 'key';
+function hiddenRemovalIn(results: readonly RequestResult[], written: readonly Sibling[]): Removal | undefined {
+  if (written.slice(0, -1).some(isAbsent) || results.some(({ removal }) => removal === 'key')) return 'key';
   return results.some(({ removal }) => removal === 'part') ? 'part' : undefined;
 }
+
+function lockedWriteOf({ change, ttlMs, idempotencyKey: name, tag, sum }: PlainWrite): LockedWrite {
+  return { content: change.kind === 'put' ? change : undefined, ttlMs, name, tag, sum };
+}
+
+/** A read comes before the lock of its round, and does not see that. */
+const asSeenBy = ({ current }: RequestResult, proposal: Sibling): Sibling =>
+  hasLock(proposal) && !hasLock(current) ? withLock(proposal, undefined) : proposal;
 
 /** An earlier write of the round may have expired at once. A write that has found no value must not return that one. */
 const unlessExpired = (current: Sibling | undefined, nowMs: number): Sibling | undefined =>

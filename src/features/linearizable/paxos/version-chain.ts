@@ -2,7 +2,9 @@ import type { Dot } from '../../../core/causality/dot.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
 import { invariant } from '../../../core/invariant.ts';
+import { DELETE } from '../../../core/key-change.ts';
 import { writtenTimestampOf } from '../../../core/versions/encoded-version.ts';
+import { type Lock, lockOf, withLock } from '../../../core/versions/lock.ts';
 import { EncodedReceipt, type Receipt } from '../../../core/versions/receipt.ts';
 import { decodeVersion, encodeVersion } from '../../../core/versions/version.ts';
 import type { Ballot } from './ballot.ts';
@@ -67,6 +69,29 @@ export class VersionChain {
     );
     this.receipts = [{ idempotencyKey, tag, sum, dot, timestamp: writtenTimestampOf(version) }, ...this.receipts];
     this.current = { dot, version };
+    return this.current;
+  }
+
+  /** `lifeMs`: the time until the lock is overdue. A missing key gets a tombstone to hold it. */
+  lock(lock: Omit<Lock, 'id' | 'dueMs'>, lifeMs: number): Sibling {
+    if (this.current === undefined) this.repropose();
+    invariant(this.current !== undefined, 'the key has a version');
+    const dueMs = Math.floor(this.nowMs) + lifeMs;
+    this.current = withLock(this.current, { ...lock, id: this.ballot.timestamp, dueMs });
+    return this.current;
+  }
+
+  /** An applied lock becomes an ordinary write, with the receipt of its transaction. */
+  unlock(isApplied: boolean): Sibling {
+    const lock = lockOf(this.current);
+    invariant(this.current !== undefined && lock !== undefined, 'the key is locked');
+    if (isApplied && lock.write !== undefined) {
+      const { content, name: idempotencyKey, tag, sum, ttlMs } = lock.write;
+      const change = content === undefined ? DELETE : ({ kind: 'put', ...content } as const);
+      return this.write({ change, condition: undefined, idempotencyKey, tag, sum, ttlMs }, lock.stamp);
+    }
+    this.current = withLock(this.current, undefined);
+    if (hasExpired(this.current, this.nowMs)) this.repropose();
     return this.current;
   }
 

@@ -35,7 +35,7 @@ export class FastReadMachine {
    */
   constructor(
     readonly phase: Phase,
-    private readonly isOneEnough: boolean,
+    readonly isOneEnough: boolean,
     private readonly startMs: number,
   ) {}
 

@@ -8,10 +8,11 @@ import type { Clock, Store, Timer } from '../../../platform/contracts/ports.ts';
 import type { OutcomeListener, QuorumReport } from '../../../replication/coordinator/api.ts';
 import type { KeyAddress } from '../../../replication/replica/messages/key-address.ts';
 import type { Verdict } from '../paxos/linearizable-write.ts';
+import { turnOf } from '../paxos/lock-steps.ts';
 import type { ProposedRequest } from '../paxos/proposer.ts';
 import type { ProposedReply } from '../paxos/updates.ts';
 
-const WAITING_MAX = 1000;
+export const WAITING_MAX = 1000;
 /** Maximum number of requests per round. The version that it creates has a receipt of each write. */
 const ROUND_MAX = 64;
 /** A round takes no further patch once its patches process this much: it may have to compute them in one tick. */
@@ -36,17 +37,17 @@ export class KeyQueues {
     private readonly store: Pick<Store, 'read'>,
   ) {}
 
-  enqueue(request: QueuedRequest, begin: BeginRound): void {
-    const { key } = request.task;
+  /** The requests are for this key. An unlock is never turned away, since all others wait for it. */
+  enqueue(key: ObjectKey, requests: QueuedRequest[], begin: BeginRound): void {
     const others = this.waiting.get(key);
     if (others === undefined) {
-      this.waiting.set(key, [request]);
+      this.waiting.set(key, requests);
       this.run(key, begin);
-    } else if (others.length < WAITING_MAX) others.push(request);
-    else {
-      const details = { outcome: 'not_applied', retryable: true, retryAfterS: 1 } as const;
-      request.failed(new StoreError('overloaded', `${WAITING_MAX} requests wait for this key`, details));
+      return;
     }
+    for (const request of requests)
+      if (others.length < WAITING_MAX || request.task.write?.step?.kind === 'unlock') others.push(request);
+      else request.failed(tooManyWaiting());
   }
 
   /** Starts the next round. Rounds that end synchronously continue in this loop, without recursion. */
@@ -95,13 +96,21 @@ export class KeyQueues {
       storedBytes ??= this.storedBytes(next.task);
       patchedBytes += storedBytes + addedBytes;
     }
-    return batch;
+    return batch.length > 1 ? batch.sort(byTurn) : batch;
   }
 
   /** The round itself reports a record that cannot be read. */
   private storedBytes({ partition, key }: LinearizableKey): number {
     return tryStore(() => this.store.read(partition, key)?.length ?? 0) ?? ROUND_PATCH_BYTES;
   }
+}
+
+export const byTurn = (one: QueuedRequest, other: QueuedRequest): number =>
+  turnOf(one.task.write?.step) - turnOf(other.task.write?.step);
+
+export function tooManyWaiting(): StoreError {
+  const details = { outcome: 'not_applied', retryable: true, retryAfterS: 1 } as const;
+  return new StoreError('overloaded', `${WAITING_MAX} requests wait for this key`, details);
 }
 
 export interface LinearizableKey extends Omit<KeyAddress, 'epoch'> {
@@ -118,6 +127,10 @@ export interface LinearizableTask extends LinearizableKey, ProposedRequest {
    */
   readonly epoch?: Epoch;
   readonly timeoutMs: number;
+  /** How long it waits for a locked key before it gets the verdict `locked`. Default: not at all. */
+  readonly waitMs?: number | undefined;
+  /** A read of the node's own, which wants the version whether it is locked or not. */
+  readonly passesLocks?: boolean;
 }
 
 export interface LinearizableOutcome {

@@ -23,6 +23,7 @@ import type { AcceptorCalls } from './acceptor-calls.ts';
 import { isAheadOfOwners } from './clock-lead.ts';
 import { FastReadMachine } from './fast-read-machine.ts';
 import type { LinearizableKey, LinearizableTask, ProposerReply, QueuedRequest } from './key-queues.ts';
+import type { LockQueues } from './lock-queues.ts';
 import type { OwnVersions } from './own-versions.ts';
 import { type AcceptorReply, Phase } from './phase.ts';
 import type { ProposalStorage, RoundPages } from './proposal-storage.ts';
@@ -48,6 +49,7 @@ export interface PaxosRoundDeps extends Pick<CoordinatorDeps, 'self' | 'hlc' | '
   readonly keptReplies: KeptReplies;
   readonly archive: Pick<ReceiptArchive, 'lookUp'>;
   readonly ownVersions: OwnVersions;
+  readonly lockQueues: Pick<LockQueues, 'add'>;
   readonly removals: RemovalRecorder;
   readonly proposalStorage: ProposalStorage;
 }
@@ -215,12 +217,13 @@ export class PaxosRound implements Machine<RoundMessage, AcceptorReply, undefine
   }
 
   private respond({ outcomes, agreed }: Extract<LocalEffect, { kind: 'end' }>): RoundEffects {
-    const { ownVersions } = this.deps;
+    const { ownVersions, lockQueues } = this.deps;
     if (agreed?.kind === 'accept') ownVersions.onChosen(this.key.key, agreed.version.dot, agreed.address.epoch);
     this.end();
     outcomes.forEach((outcome, index) => {
       const request = this.requests[index];
       if (outcome instanceof StoreError) request?.failed(outcome);
+      else if (request && 'verdict' in outcome && outcome.verdict === 'locked') lockQueues.add(request, outcome);
       else request?.done(this.completed(request.task, outcome));
     });
     return NO_EFFECTS;

@@ -2,7 +2,8 @@ import { EMPTY_CONTAINER } from '../../../core/causality/container.ts';
 import type { Sibling, Siblings } from '../../../core/causality/sibling-list.ts';
 import type { NodeId } from '../../../core/ids.ts';
 import type { Page } from '../../../core/pages/page.ts';
-import { isAbsent } from '../../../core/reduction/linearizable.ts';
+import { asIfApplied } from '../../../core/versions/lock.ts';
+import { contentBytesOf } from '../../../core/versions/version.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { CoordinatorDeps } from '../../../replication/coordinator/coordinator-deps.ts';
 import type { KeyAddress } from '../../../replication/replica/messages/key-address.ts';
@@ -46,7 +47,9 @@ export function checkCapacity(deps: CoordinatorDeps, proposal: Proposal): readon
   const { address, version, replaces, isExemptFromQuota } = proposal;
   const before = replaces === undefined ? [] : [replaces];
   const fullOwners = ownersWithoutSpace(deps, proposal, before);
-  if (!isExemptFromQuota) deps.replicas.capacity.checkQuota(address.key, before, [version]);
+  // A lock is checked for the value that it would leave. Its unlock always passes, since `before` then has both values.
+  if (!isExemptFromQuota && deps.replicas.quotas.has(address.key))
+    deps.replicas.capacity.checkQuota(address.key, before, [asIfApplied(version)]);
   return fullOwners;
 }
 
@@ -55,7 +58,7 @@ function ownersWithoutSpace(deps: CoordinatorDeps, proposal: Proposal, before: S
   const { version, electorate } = proposal;
   const fullOwners = electorate.owners.filter((owner) => owner !== self && detector.isFull(owner));
   const haveAllSpace = fullOwners.length === 0 && store.hasSpaceFor(version.version.length);
-  if (haveAllSpace || isAbsent(version) || !isGrowth(before, [version])) return NOBODY;
+  if (haveAllSpace || contentBytesOf(version.version) === 0 || !isGrowth(before, [version])) return NOBODY;
   replicas.capacity.checkDisk(EMPTY_CONTAINER, { ...EMPTY_CONTAINER, siblings: [version] });
   if (electorate.isQuorum(electorate.owners.filter((owner) => !fullOwners.includes(owner)))) return fullOwners;
   throw new StoreError('disk-full', 'too few owners have free disk space', { retryable: true });

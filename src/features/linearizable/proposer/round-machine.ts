@@ -4,6 +4,7 @@ import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { NodeId } from '../../../core/ids.ts';
 import { invariant } from '../../../core/invariant.ts';
 import type { Removal } from '../../../core/key-change.ts';
+import { hasLock } from '../../../core/versions/lock.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { Sequence } from '../../../platform/contracts/ports.ts';
 import type { QuorumReport } from '../../../replication/coordinator/api.ts';
@@ -359,6 +360,8 @@ export class RoundMachine {
   private outcomeOf(index: number, result: RequestResult, quorum: QuorumReport): Outcome {
     const { proposer } = this;
     const { verdict, current, reply, isCancelled } = result;
+    if (verdict === 'read' && hasLock(current) && !passesLocks(this.tasks[index]))
+      return { verdict: 'locked', current, quorum };
     if (verdict === 'cancelled') return { nextOrigin: proposer.latestKnown, isCancelled: true };
     if (verdict !== 'unknown' && verdict !== 'out-of-range') return { verdict, current, reply, isCancelled, quorum };
     if (!proposer.hasProposed(index))
@@ -384,6 +387,9 @@ export class RoundMachine {
 }
 
 const isReadOfOneOwner = (task: LinearizableTask): boolean => task.write === undefined && acceptsOneOwner(task);
+
+const passesLocks = (task: LinearizableTask | undefined): boolean =>
+  task !== undefined && (task.passesLocks === true || isReadOfOneOwner(task));
 
 const isRestoring = ({ write }: LinearizableTask): boolean =>
   write?.change.kind === 'update' && write.change.isRestoring === true;

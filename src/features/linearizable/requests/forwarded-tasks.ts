@@ -2,12 +2,14 @@
 
 import { type ByteReader, type ByteWriter, DecodeError } from '../../../core/bytes.ts';
 import { type Dot, readDot, writeDot } from '../../../core/causality/dot.ts';
+import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
 import type { Condition } from '../../../core/condition.ts';
 import type { HedgeDelay } from '../../../core/hedging/hedge-delay.ts';
 import type { Epoch, NodeId } from '../../../core/ids.ts';
 import { DELETE, type DecodeUpdate, type Put, type Update } from '../../../core/key-change.ts';
 import { LEVEL_WORDS, parseLevel } from '../../../core/quorum/quorum-spec.ts';
+import { lockOf, withLock } from '../../../core/versions/lock.ts';
 import { decodeVersion, encodeVersion, NO_CONTENT } from '../../../core/versions/version.ts';
 import type { CallDone } from '../../../platform/rpc/calls.ts';
 import type { RequestHandler } from '../../../platform/rpc/incoming.ts';
@@ -23,6 +25,7 @@ import { requireKnownQuorum } from '../../../replication/coordinator/routing/req
 import type { MembershipView } from '../../../replication/membership/membership-view.ts';
 import { readAddress, writeAddress } from '../../../replication/replica/messages/key-address.ts';
 import { isConditionalPiece, isPatchWrite, type LinearizableWrite, VERDICTS } from '../paxos/linearizable-write.ts';
+import { type LockStep, readStep, writeStep } from '../paxos/lock-steps.ts';
 import { hasLargeValue, type LinearizableTask, type ProposerReply } from '../proposer/key-queues.ts';
 import { enqueueRequest, type ProposerDeps } from './proposers.ts';
 import type { Attempt } from './request-machine.ts';
@@ -47,13 +50,13 @@ const LOCAL_MARGIN_MS = 2;
 
 /** Carries the attempts of one request. */
 export class AttemptChannel implements Channel<Attempt, ProposerReply> {
-  /** `isBatched`: the request may share its messages with others of a batch. */
+  /** `isBatched`: the request may share its messages with others of a batch. `hedge`: undefined for attempts that wait. */
   constructor(
     private readonly deps: ProposerDeps,
     private readonly view: MembershipView,
-    private readonly task: Omit<ForwardedTask, 'origin' | 'isHedge'>,
+    private readonly task: Omit<ForwardedTask, 'origin' | 'isHedge' | 'waitMs'>,
     private readonly isBatched: boolean,
-    readonly hedge: HedgeDelay,
+    readonly hedge: HedgeDelay | undefined,
   ) {}
 
   /** A hedge preempts the proposer's ballot, so it waits at least until the links cannot explain the silence. */
@@ -61,18 +64,18 @@ export class AttemptChannel implements Channel<Attempt, ProposerReply> {
     return ATTEMPT_ROUND_TRIPS * this.deps.proposers.overdueAfterMs(this.view, this.task.partition, proposer);
   }
 
-  local({ origin, isHedge }: Attempt, leftMs: number, listener: LocalListener<ProposerReply>): void {
+  local({ origin, isHedge, waitMs }: Attempt, leftMs: number, listener: LocalListener<ProposerReply>): void {
     const { clock } = this.deps;
     const { partition, key, write, level, sent } = this.task;
     const timeoutMs = leftMs - Math.min(LOCAL_MARGIN_MS, leftMs / 10);
     const sentMs = clock.monotonicMs();
     const request = enqueueRequest(
       this.deps,
-      { epoch: this.view.epoch, partition, key, write, level, sent, origin, isHedge, timeoutMs },
+      { epoch: this.view.epoch, partition, key, write, level, sent, origin, isHedge, waitMs, timeoutMs },
       {
         done: (reply) => {
           // The driver measures only other nodes. If this one proposes most writes, the hedge delay would never adapt.
-          this.hedge.record(clock.monotonicMs() - sentMs);
+          this.hedge?.record(clock.monotonicMs() - sentMs);
           listener.done(reply);
         },
         failed: (error) => listener.failed(error),
@@ -81,9 +84,9 @@ export class AttemptChannel implements Channel<Attempt, ProposerReply> {
     listener.cancelAtEnd(() => request.cancel());
   }
 
-  encode(out: ByteWriter, { origin, isHedge }: Attempt): void {
+  encode(out: ByteWriter, { origin, isHedge, waitMs }: Attempt): void {
     const { epoch, partition, key, write, level, sent, withValue } = this.task;
-    writeForwardedTask(out, { epoch, partition, key, write, level, sent, origin, isHedge, withValue });
+    writeForwardedTask(out, { epoch, partition, key, write, level, sent, origin, isHedge, waitMs, withValue });
   }
 
   call(to: NodeId, body: Uint8Array, timeoutMs: number, done: CallDone): void {
@@ -128,8 +131,8 @@ const IS_DELETE = 2;
 const HAS_TTL = 4;
 const IS_HEDGE = 8;
 const WITH_VALUE = 16;
-/** Always set: the task has the time at which its client first sent it. */
-const HAS_TIME = 32;
+/** Unless it is set, the origin is followed by the wait for a lock, and a step. That is so since folder format 11. */
+const IS_PLAIN = 32;
 const IS_UPDATE = 64;
 const HAS_ORIGIN = 128;
 /** A condition is encoded as the index of its kind. */
@@ -142,7 +145,8 @@ interface ForwardedTask extends Omit<LinearizableTask, 'timeoutMs'> {
 }
 
 function writeForwardedTask(out: ByteWriter, task: ForwardedTask): void {
-  const { write, level, sent, origin, isHedge, withValue } = task;
+  const { write, level, sent, origin, isHedge, waitMs = 0, withValue } = task;
+  const isPlain = waitMs === 0 && write?.step === undefined;
   writeAddress(out, task);
   out.u8(
     (write === undefined ? 0 : IS_WRITE) |
@@ -152,10 +156,11 @@ function writeForwardedTask(out: ByteWriter, task: ForwardedTask): void {
       (isHedge ? IS_HEDGE : 0) |
       (withValue ? WITH_VALUE : 0) |
       (origin === undefined ? 0 : HAS_ORIGIN) |
-      HAS_TIME,
+      (isPlain ? IS_PLAIN : 0),
   );
   out.string(String(level)).varint(sent);
   if (origin !== undefined) out.varint(origin);
+  if (!isPlain) writeStep(out.varint(waitMs), write?.step);
   if (write !== undefined) writeWrite(out, write);
 }
 
@@ -165,13 +170,15 @@ function readForwardedTask(source: ByteReader, readUpdate: DecodeUpdate): Forwar
   const flags = source.u8();
   const level = parseLevel(source.string(), 1);
   if (level === undefined) throw new DecodeError(`no quorum level, one of ${LEVEL_WORDS.join(', ')}`);
-  if ((flags & HAS_TIME) === 0) throw new DecodeError('a request without its time');
   const sent = source.varint() as Timestamp;
   const origin = (flags & HAS_ORIGIN) === 0 ? undefined : (source.varint() as Timestamp);
-  const write = (flags & IS_WRITE) === 0 ? undefined : readWrite(source, flags, (input) => readUpdate(input, key));
+  const waitMs = (flags & IS_PLAIN) === 0 ? source.varint() : undefined;
+  const step = (flags & IS_PLAIN) === 0 ? readStep(source) : undefined;
+  const write =
+    (flags & IS_WRITE) === 0 ? undefined : readWrite(source, flags, step, (input) => readUpdate(input, key));
   source.end();
   const [isHedge, withValue] = [(flags & IS_HEDGE) !== 0, (flags & WITH_VALUE) !== 0];
-  return { epoch, partition, key, write, level, sent, origin, isHedge, withValue };
+  return { epoch, partition, key, write, level, sent, origin, isHedge, waitMs, withValue };
 }
 
 function writeWrite(out: ByteWriter, { change, condition, ttlMs, idempotencyKey, tag }: LinearizableWrite): void {
@@ -194,14 +201,19 @@ function writeWrite(out: ByteWriter, { change, condition, ttlMs, idempotencyKey,
   out.raw(change.value);
 }
 
-function readWrite(source: ByteReader, flags: number, readUpdate: (input: Uint8Array) => Update): LinearizableWrite {
+function readWrite(
+  source: ByteReader,
+  flags: number,
+  step: LockStep | undefined,
+  readUpdate: (input: Uint8Array) => Update,
+): LinearizableWrite {
   const [idempotencyKey, tag] = [source.string(), source.u32()];
   const ttlMs = (flags & HAS_TTL) === 0 ? undefined : source.varint();
   const condition = readCondition(source);
   // The message's buffer is reused before the write is proposed.
   const update = (flags & IS_UPDATE) === 0 ? undefined : readUpdate(Uint8Array.from(source.rest()));
   const change = update ?? ((flags & IS_DELETE) === 0 ? readPut(source) : DELETE);
-  return { change, condition, ttlMs, idempotencyKey, tag };
+  return { change, condition, ttlMs, idempotencyKey, tag, step };
 }
 
 function readCondition(source: ByteReader): Condition | undefined {
@@ -264,11 +276,21 @@ function writeProposerReply(out: ByteWriter, view: MembershipView, outcome: Prop
   writeTimings(out.varint(quorum.required).varint(quorum.owners), view, quorum);
   // An update's reply makes the version unnecessary.
   if (reply !== undefined) out.raw(reply);
-  if (current === undefined || reply !== undefined) return;
+  if (current === undefined || reply !== undefined || verdict === 'locked') return;
   writeDot(out, current.dot);
   // The latest receipt is that of the version's own write. A retry may need one of the others.
-  const returned = decodeVersion(current.version, verdict === 'repeated' ? undefined : 1);
-  out.raw(encodeVersion(withValue ? returned : { ...returned, value: NO_CONTENT.value }));
+  const returned = decodeVersion(withoutLockedWrite(current).version, verdict === 'repeated' ? undefined : 1);
+  const hasValue = withValue || (write?.step !== undefined && returned.value.length <= COUNTER_BYTES_MAX);
+  out.raw(encodeVersion(hasValue ? returned : { ...returned, value: NO_CONTENT.value }));
+}
+
+/** A step gets a value of this size unasked, since its refusal must tell why an increment has failed. */
+const COUNTER_BYTES_MAX = 32;
+
+/** No other node needs that, and it may be large. */
+function withoutLockedWrite(current: Sibling): Sibling {
+  const lock = lockOf(current);
+  return lock?.write === undefined ? current : withLock(current, { ...lock, write: undefined });
 }
 
 /** Errors: the StoreError that the coordinator has sent; DecodeError. */

@@ -21,6 +21,7 @@ import {
   type ProposerReply,
   QueuedRequest,
 } from '../proposer/key-queues.ts';
+import type { LockQueues } from '../proposer/lock-queues.ts';
 import { computePatchesAhead } from '../proposer/patches-ahead.ts';
 import { PaxosRound, type PaxosRoundDeps } from '../proposer/paxos-round.ts';
 import type { AcceptorReply } from '../proposer/phase.ts';
@@ -34,6 +35,7 @@ interface RequestParts {
   /** Only the requests of one batch may share a message to their proposer, since they get one reply. */
   readonly forwards: CallBatcher;
   readonly queues: KeyQueues;
+  readonly lockQueues: LockQueues;
   readonly readUpdate: DecodeUpdate;
 }
 
@@ -48,11 +50,12 @@ const PREFERENCE = { steady: 0, slow: 1, slowest: 2, unsteady: 3, full: 4, unabl
  * and skip phase 1, whereas two would preempt each other. So an owner loses its place only if it is clearly slow.
  */
 export class Proposers {
-  /** Reads, writes, batches and large patches take very different times, so each kind has its own hedge delay. */
+  /** These kinds of requests take very different times, so each has its own hedge delay. */
   readonly hedgeDelays = {
     read: new HedgeDelay(WRITES),
     write: new HedgeDelay(WRITES),
     batch: new HedgeDelay(WRITES),
+    step: new HedgeDelay(WRITES),
     largePatch: new HedgeDelay(LARGE_PATCHES),
   };
 
@@ -105,7 +108,16 @@ export function enqueueRequest(
   listener: OutcomeListener<ProposerReply>,
 ): QueuedRequest {
   const queued = new QueuedRequest(deps.clock, task, listener);
-  deps.queues.enqueue(queued, (requests, onEnd) => {
+  const isUnlock = task.write?.step?.kind === 'unlock';
+  enqueueAll(deps, isUnlock ? [queued, ...deps.lockQueues.takeNext(task.key)] : [queued]);
+  return queued;
+}
+
+/** The requests are for one key. */
+export function enqueueAll(deps: ProposerDeps, all: QueuedRequest[]): void {
+  const task = all[0]?.task;
+  if (task === undefined) return;
+  deps.queues.enqueue(task.key, all, (requests, onEnd) => {
     if (!requests.some((one) => isPatchWrite(one.task.write))) return runRound(deps, requests, onEnd);
     const changes = requests.map((one) => one.task.write?.change);
     computePatchesAhead(deps.tickBudget, changes, storedValue(deps, task), () => {
@@ -117,7 +129,6 @@ export function enqueueRequest(
       else runRound(deps, waiting, onEnd);
     });
   });
-  return queued;
 }
 
 function runRound(deps: ProposerDeps, ...[requests, onEnd]: Parameters<BeginRound>): void {

@@ -9,6 +9,8 @@
  * 5. The write gets a new origin only if no attempt with the old one has applied it, and none can.
  * 6. If a proposer finds an update applied but lacks its reply, all other owners are asked: a majority has had it
  *    (`src/features/linearizable/acceptor/kept-replies.ts`).
+ * 7. If the key is locked, the request is sent again, and waits at the proposer
+ *    (`src/features/linearizable/proposer/lock-queues.ts`). It is hedged only once that wait is over.
  */
 
 import { sameDot } from '../../../core/causality/dot.ts';
@@ -16,6 +18,7 @@ import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
 import type { NodeId } from '../../../core/ids.ts';
 import { isAbsent } from '../../../core/reduction/linearizable.ts';
+import { hasLock } from '../../../core/versions/lock.ts';
 import { type ErrorCode, StoreError } from '../../../platform/contracts/errors.ts';
 import {
   type Effect,
@@ -38,6 +41,8 @@ export interface Attempt {
   readonly origin: Timestamp | undefined;
   /** Another attempt may apply the write. */
   readonly isHedge: boolean;
+  /** Set once the key was found locked: how long the proposer may keep the attempt. */
+  readonly waitMs?: number;
 }
 
 export type RequestMessage = Attempt | AcceptorMessage;
@@ -67,6 +72,15 @@ export interface RequestOptions {
   proposers(): readonly NodeId[];
   /** Whether the owner would have answered the fast read by now, if it were as fast as the others. */
   readonly isOverdue: (owner: NodeId) => boolean;
+  /** Without it, a request for a locked key ends with the verdict `locked`. */
+  readonly waiting?: LockWaiting | undefined;
+}
+
+export interface LockWaiting {
+  /** The rest of the request's timeout. */
+  leftMs(): number;
+  /** How long the owner may take for an attempt that does not wait. */
+  usualMs(owner: NodeId): number;
 }
 
 type State =
@@ -85,6 +99,8 @@ const NOTHING: readonly never[] = [];
 const NO_RESPONSE = 'the coordinating node has not responded in time';
 /** A new origin comes from the proposer that has rejected the old one, so one is nearly always enough. */
 export const RENEWALS_MAX = 8;
+/** A frozen proposer is noticed only after the wait, so that is short. But each one costs a message and a read. */
+const WAIT_MS = { first: 50, later: 100 };
 
 export class RequestMachine implements Machine<RequestMessage, RequestReply, RequestResult> {
   private state: State;
@@ -106,6 +122,8 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
   private rejection: { readonly code: ErrorCode; readonly reason: string } | undefined;
   private hedgeCount = 0;
   private renewals = 0;
+  /** How many attempts have found the key locked. */
+  private lockedCount = 0;
 
   constructor(private readonly options: RequestOptions) {
     const { fastRead: read } = options;
@@ -134,9 +152,12 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     if (event.kind !== 'timer' && !isFromAcceptor(event)) return NO_EFFECTS;
     const effects = event.kind === 'timer' ? read.onTimer() : read.onOutcome(event);
     const { state } = read;
-    if (state.kind === 'chosen') return this.respond({ verdict: 'read', current: state.current, quorum: state.quorum });
+    // Only a proposer can keep the read until the unlock. A read from one owner takes the old value.
+    const isLocked = state.kind === 'chosen' && hasLock(state.current) && !read.isOneEnough;
+    if (state.kind === 'chosen' && !isLocked)
+      return this.respond({ verdict: 'read', current: state.current, quorum: state.quorum });
     if (state.kind === 'missing') return this.respond({ verdict: 'read', current: undefined, quorum: state.quorum });
-    if (state.kind !== 'undecided') return effects;
+    if (state.kind !== 'undecided' && !isLocked) return effects;
     if (event.kind === 'timer') this.late = read.phase.awaited.filter(this.options.isOverdue);
     this.state = FORWARDING;
     return this.tryNext();
@@ -153,6 +174,7 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     if (event.kind === 'failure') return this.onFailure(event);
     const { reply, message } = event;
     if ('nextOrigin' in reply) return this.onOriginRejected(reply);
+    if ('verdict' in reply && reply.verdict === 'locked') return this.onLocked(reply, message, position);
     if ('verdict' in reply) return this.onAnswer(this.withProposedReply(reply), message, earlier);
     this.proposedReplies = [...this.proposedReplies, reply.proposed];
     this.isInDoubt = true;
@@ -182,6 +204,14 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     // The same owner may be asked again. As a hedge, that attempt cancels the origin, which makes the answer final.
     if (!attempt.isHedge) this.tried = this.tried.filter((owner) => owner !== attempt.to);
     return this.inFlight.length === 0 ? this.tryNext() : NO_EFFECTS;
+  }
+
+  /** The attempt has had no effect. Only the latest one is repeated, or two proposers would race for the free key. */
+  private onLocked(outcome: LinearizableOutcome, { to }: Attempt, position: number): Effects {
+    if (this.options.waiting === undefined) return this.respond(outcome);
+    this.lockedCount++;
+    this.tried = this.tried.filter((owner) => owner !== to);
+    return position < this.inFlight.length ? NO_EFFECTS : this.tryNext();
   }
 
   /** That includes owners that were tried before: they may have got the reply since. */
@@ -244,7 +274,7 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     if (last === undefined) return NO_EFFECTS;
     this.hedgeCount++;
     // An owner that cannot propose now may be able to by the next time.
-    return this.sendToNext() ?? [{ kind: 'hedge', message: last, earlier: this.hedgeCount }];
+    return this.sendToNext() ?? [this.timerFor(last)];
   }
 
   private tryNext(): Effects {
@@ -258,11 +288,26 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     const untried = options.proposers().filter((owner) => !tried.includes(owner));
     const to = untried.find((owner) => !late.includes(owner)) ?? untried[0];
     if (to === undefined) return undefined;
-    const message: Attempt = { kind: 'attempt', to, origin: this.origin, isHedge: this.mayBeApplied };
+    const attempt: Attempt = { kind: 'attempt', to, origin: this.origin, isHedge: this.mayBeApplied };
+    const message = this.lockedCount === 0 ? attempt : { ...attempt, waitMs: this.nextWaitMs() };
     this.tried = [...tried, to];
     this.inFlight = [...this.inFlight, message];
     const send = { kind: 'send', to, message } as const;
-    return options.needsAll ? [send] : [send, { kind: 'hedge', message, earlier: this.hedgeCount }];
+    return options.needsAll ? [send] : [send, this.timerFor(message)];
+  }
+
+  /** The last wait takes all the time that is left: only the proposer can tell that a timeout has changed nothing. */
+  private nextWaitMs(): number {
+    const waitMs = this.lockedCount === 1 ? WAIT_MS.first : WAIT_MS.later;
+    const leftMs = Math.max(1, Math.ceil(this.options.waiting?.leftMs() ?? 0));
+    return leftMs < 2 * waitMs ? leftMs : waitMs;
+  }
+
+  private timerFor(message: Attempt): Effect<RequestMessage, RequestResult> {
+    const { waiting } = this.options;
+    if (message.waitMs === undefined || waiting === undefined)
+      return { kind: 'hedge', message, earlier: this.hedgeCount };
+    return { kind: 'wait', ms: message.waitMs + (1 + this.hedgeCount) * waiting.usualMs(message.to) };
   }
 
   /** Starts over. Call it only if no attempt with the old origin has applied the write, and none can. */
@@ -312,7 +357,8 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
   }
 }
 
-const isApplied = ({ verdict }: LinearizableOutcome): boolean => verdict === 'change' || verdict === 'repeated';
+const isApplied = ({ verdict }: LinearizableOutcome): boolean =>
+  verdict === 'change' || verdict === 'repeated' || verdict === 'done';
 
 type OutcomeOf<Message, Reply> = Extract<RequestEvent<Message, Reply>, { from: NodeId }>;
 

@@ -10,9 +10,10 @@ import {
   timestampMs,
 } from '../../../core/causality/timestamp.ts';
 import { consistencyOf } from '../../../core/cluster/bucket-properties.ts';
+import type { Condition } from '../../../core/condition.ts';
 import type { HedgeDelay } from '../../../core/hedging/hedge-delay.ts';
 import { MISMATCH_DETAIL } from '../../../core/idempotency/mismatch.ts';
-import { type ObjectKey, objectKey } from '../../../core/ids.ts';
+import { type NodeId, type ObjectKey, objectKey } from '../../../core/ids.ts';
 import { invariant } from '../../../core/invariant.ts';
 import type { CurrentValue, Update } from '../../../core/key-change.ts';
 import { isPaged, totalsOfHead } from '../../../core/pages/head.ts';
@@ -20,6 +21,7 @@ import type { PageSource } from '../../../core/pages/page.ts';
 import { PATCH_STEP_BYTES } from '../../../core/patches/patch.ts';
 import type { QuorumLevel } from '../../../core/quorum/quorum-spec.ts';
 import { isAbsent } from '../../../core/reduction/linearizable.ts';
+import { hasLock, withLock } from '../../../core/versions/lock.ts';
 import { NO_CONTENT } from '../../../core/versions/version.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { PageAccess, StagedPages } from '../../../platform/contracts/page-access.ts';
@@ -43,6 +45,7 @@ import type { NewVersions } from '../../../replication/replica/writes/new-versio
 import { mayBeChosenLater } from '../paxos/acceptor.ts';
 import { IncrementUpdate } from '../paxos/increment-update.ts';
 import {
+  hasExpired,
   isConditionalPiece,
   isPatchWrite,
   type LinearizableWrite,
@@ -97,7 +100,7 @@ export interface LinearizableDeps extends ProposerDeps, Pick<CounterDeps, 'check
  * Errors: conflict, if the bucket is being deleted; not-ready, if it is converting: eventual and linearizable writes must
  * never mix.
  */
-function requireServing(deps: LinearizableDeps, bucket: string): void {
+export function requireServing(deps: LinearizableDeps, bucket: string): void {
   const { state } = requireClientView(deps);
   checkNotDeleting(state, bucket);
   if (consistencyOf(state, bucket) !== 'converting') return;
@@ -118,18 +121,30 @@ export async function readLinearizable(
   rejectParameter(request.explain === true, 'explain');
   rejectParameter(request.dot !== undefined, 'dot');
   const { total } = requireQuorum(requireView(deps), 'r', request.bucket, request.r, request.pr);
-  const { current, quorum } = await coordinate(deps, request, total);
-  if (mayBeChosenLater(seen, current))
+  const outcome = await coordinate(deps, request, total);
+  if (mayBeChosenLater(seen, outcome.current))
     throw new StoreError('quorum-impossible', 'the owners have yet to agree on the latest version', {
       retryable: true,
     });
+  // Only a read from one owner gets a locked version, which is not agreed to have expired.
+  const unlocked = outcome.current && hasLock(outcome.current) ? withLock(outcome.current, undefined) : undefined;
+  const isExpired = unlocked !== undefined && hasExpired(unlocked, deps.peerClocks.nowMs());
+  return resultOfRead(deps, request, isExpired ? { ...outcome, current: undefined } : outcome);
+}
+
+/** It is a promise only for a paged value. Errors: value-too-large, quorum-impossible. */
+export function resultOfRead(
+  deps: LinearizableDeps,
+  request: GetRequest,
+  { current, quorum }: LinearizableOutcome,
+): GetResult | Promise<GetResult> {
   const found = valueIn(current);
   if (found === undefined) return { siblings: [], context: '', quorum, lastWrite: lastWriteOf(current) };
   if (!isPaged(found)) return { siblings: [found], context: '', quorum };
   const pages = deps.collections.readerOf(objectKey(request.bucket, request.key), request.timeoutMs);
-  const shown =
-    request.paged === true ? { ...found, pages } : await deps.collections.wholeValue(found, pages, deps.valueBytes);
-  return { siblings: [shown], context: '', quorum };
+  const resultWith = (shown: SiblingView): GetResult => ({ siblings: [shown], context: '', quorum });
+  if (request.paged === true) return resultWith({ ...found, pages });
+  return deps.collections.wholeValue(found, pages, deps.valueBytes).then(resultWith);
 }
 
 export async function writeLinearizable(
@@ -201,7 +216,7 @@ const isRemoval = ({ peerClocks }: LinearizableDeps, { change }: WriteRequest): 
     ? change.apply(undefined, peerClocks.nowMs()).removal !== undefined
     : change.kind === 'delete';
 
-function changeOf(deps: LinearizableDeps, request: WriteRequest): LinearizableWrite['change'] {
+export function changeOf(deps: LinearizableDeps, request: WriteRequest): LinearizableWrite['change'] {
   const { change } = request;
   if (change.kind === 'patch') return patchOf(deps, request, change);
   if (change.kind !== 'operate') return change.kind === 'touch' ? deps.touch : change;
@@ -214,20 +229,27 @@ function tagOf(deps: LinearizableDeps, { idempotencyKey }: WriteRequest, change:
   return idempotencyKey === undefined ? 0 : deps.versions.digest({ change });
 }
 
+export function unmetCondition(condition: Condition | undefined, found: SiblingView | undefined, returnsValue = false) {
+  const other = found === undefined ? 'the key has no value' : 'the key has another value';
+  return new PreconditionFailed(
+    condition?.kind === 'absent' ? 'the key already has a value' : other,
+    found,
+    returnsValue,
+  );
+}
+
 async function conditionFailure(deps: LinearizableDeps, request: WriteRequest, found: SiblingView | undefined) {
   const { bucket, key, condition, returnValue, timeoutMs } = request;
-  const other = found === undefined ? 'the key has no value' : 'the key has another value';
-  const detail = condition?.kind === 'absent' ? 'the key already has a value' : other;
-  if (!returnValue || found === undefined || !isPaged(found)) return new PreconditionFailed(detail, found, returnValue);
+  if (!returnValue || found === undefined || !isPaged(found)) return unmetCondition(condition, found, returnValue);
   // The client must not get a head. If its pages cannot be read, the error without the value is enough.
   const pages = deps.collections.readerOf(objectKey(bucket, key), timeoutMs);
   const shown = await deps.collections.shownValue(found, pages, deps.valueBytes).catch((error: unknown) => {
     if (!(error instanceof StoreError)) throw error;
   });
-  return new PreconditionFailed(detail, shown ?? found, shown !== undefined);
+  return unmetCondition(condition, shown ?? found, shown !== undefined);
 }
 
-function idempotencyMismatch(): StoreError {
+export function idempotencyMismatch(): StoreError {
   const details = { field: 'Idempotency-Key', outcome: 'not_applied', retryable: false } as const;
   return new StoreError('idempotency-mismatch', MISMATCH_DETAIL, details);
 }
@@ -269,22 +291,31 @@ function stage(deps: LinearizableDeps, request: WriteRequest, staged: StagedPage
   return deps.collections.stage(key, staged, times.sent, timeoutMs);
 }
 
-/** Runs the request's machine. `write` is undefined for a read. */
-function coordinate(
+/** Runs the request's machine. `write` is undefined for a read. `waits`: whether it waits for a locked key. */
+export function coordinate(
   deps: LinearizableDeps,
   request: GetRequest | WriteRequest,
   level: QuorumLevel,
   write?: LinearizableWrite,
   batchSize = 0,
   sent = firstSent(deps, request),
+  waits = true,
 ): Promise<LinearizableOutcome> {
   const { proposers, acceptorCalls, clock } = deps;
   const startedMs = clock.monotonicMs();
   const view = requireView(deps);
   const key = objectKey(request.bucket, request.key);
   const partition = deps.partitionOf(key);
-  const withValue = !('change' in request) || request.returnValue || request.change.kind === 'operate';
+  const isStep = write?.step !== undefined;
+  const withValue = !('change' in request) || request.returnValue || (request.change.kind === 'operate' && !isStep);
   const task = { epoch: view.epoch, partition, key, write, level, sent, withValue };
+  const isBatched = batchSize > 0 && !withValue;
+  const hedgeDelay = hedgeDelayOf(deps, request, isBatched, isStep);
+  const attempts = new AttemptChannel(deps, view, task, isBatched, hedgeDelay);
+  const waiting = {
+    leftMs: () => startedMs + request.timeoutMs - clock.monotonicMs(),
+    usualMs: (owner: NodeId) => Math.max(hedgeDelay.delayMs, attempts.patienceMs(owner)),
+  };
   const machine = new RequestMachine({
     write,
     origin: write === undefined ? undefined : deps.hlc.next(NO_TIMESTAMP),
@@ -294,16 +325,19 @@ function coordinate(
     fastRead: write === undefined ? fastReadOf(deps, view, task) : undefined,
     proposers: () => proposers.inOrder(view, partition, write),
     isOverdue: (owner) => clock.monotonicMs() - startedMs >= proposers.overdueAfterMs(view, partition, owner),
+    waiting: waits ? waiting : undefined,
   });
-  const isBatched = batchSize > 0 && !withValue;
-  const attempts = new AttemptChannel(deps, view, task, isBatched, hedgeDelayOf(deps, request, isBatched));
   return new Promise((resolve, reject) =>
     drive<RequestMessage, RequestReply, RequestResult>(deps, {
       machine,
-      channels: (message) => (message.kind === 'attempt' ? attempts : acceptorCalls.channelOf(message)),
+      channels(message) {
+        if (message.kind !== 'attempt') return acceptorCalls.channelOf(message);
+        // An attempt that waits must not hold up the replies of a batch, nor raise the hedge delay.
+        return message.waitMs === undefined ? attempts : new AttemptChannel(deps, view, task, false, undefined);
+      },
       timeoutMs: request.timeoutMs,
       batchSize: Math.max(batchSize, weightOf(write)),
-      request,
+      request: isStep ? undefined : request,
       done({ outcome, overtaken }) {
         for (const owner of overtaken) deps.detector.peerLateness.overtaken(owner, clock.monotonicMs());
         resolve(outcome);
@@ -313,12 +347,18 @@ function coordinate(
   );
 }
 
-function hedgeDelayOf(deps: LinearizableDeps, request: GetRequest | WriteRequest, isBatched: boolean): HedgeDelay {
-  const { read, write, batch, largePatch } = deps.proposers.hedgeDelays;
+function hedgeDelayOf(
+  deps: LinearizableDeps,
+  request: GetRequest | WriteRequest,
+  isBatched: boolean,
+  isStep: boolean,
+): HedgeDelay {
+  const { read, write, batch, step, largePatch } = deps.proposers.hedgeDelays;
   if (!('change' in request)) return read;
   const { bucket, change } = request;
   if (change.kind === 'patch' && (change.text.length >= PATCH_STEP_BYTES || deps.largePatches.areUsualIn(bucket)))
     return largePatch;
+  if (isStep) return step;
   return isBatched ? batch : write;
 }
 
@@ -373,5 +413,5 @@ function valueWrittenBy(write: LinearizableWrite, current: Sibling | undefined):
   return { dot, value, contentType, meta, timestampMs: writtenMs, expiresMs, fencingToken };
 }
 
-const valueIn = (current: Sibling | undefined): SiblingView | undefined =>
+export const valueIn = (current: Sibling | undefined): SiblingView | undefined =>
   current === undefined || isAbsent(current) ? undefined : siblingView(current);

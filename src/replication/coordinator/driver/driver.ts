@@ -36,7 +36,7 @@ export interface Run<Message, Reply, Result> {
 /** Waits for the end of a machine. */
 export interface Caller<Message, Reply, Result, Explained extends Explanation = never> {
   /** The client's request, for the slow log and `explain=true`. Undefined if the machine serves a part of one. */
-  readonly request?: GetRequest | WriteRequest;
+  readonly request?: GetRequest | WriteRequest | undefined;
   /** Called only if the request was slow, or has asked for it. */
   explain?(exchanges: readonly Exchange<Message, Reply>[], outcome: Result | StoreError): Explained;
   /** If it throws, `failed` gets the error. */

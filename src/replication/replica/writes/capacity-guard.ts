@@ -5,8 +5,9 @@ import { visibleEntries } from '../../../core/crdt/crdt-kind.ts';
 import { effectiveEntries } from '../../../core/crdt/deleted-expiry.ts';
 import type { ObjectKey } from '../../../core/ids.ts';
 import { bytesIn, weightOfSiblings } from '../../../core/reduction/weight.ts';
-import { isCrdtEntry, isRemoval, isTombstone } from '../../../core/versions/encoded-version.ts';
+import { isCrdtEntry, isLocked, isRemoval, isTombstone } from '../../../core/versions/encoded-version.ts';
 import { contentBytes, crdtBytes, statsOf, valuesIn } from '../../../core/versions/sibling-stats.ts';
+import { contentBytesOf } from '../../../core/versions/version.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { SpaceClaim, Store } from '../../../platform/contracts/ports.ts';
 import type { MembershipView } from '../../membership/membership-view.ts';
@@ -82,7 +83,7 @@ export class CapacityGuard {
     const { added } = difference(before.siblings, siblings);
     let addsVersion = false;
     for (const { dot, version } of added)
-      addsVersion ||= (!isTombstone(version) || isRemoval(version)) && !hasSibling(before, dot);
+      addsVersion ||= (!isTombstone(version) || isRemoval(version) || locksValue(version)) && !hasSibling(before, dot);
     const allBytes = siblings.length < LONG_LIST ? versionBytes(siblings) : statsOf(siblings).bytes;
     const bytes = allBytes + SIBLING_BYTES * siblings.length;
     if ((!addsVersion && bytes <= SMALL_RECORD_BYTES) || this.store.hasSpaceFor(bytes)) return;
@@ -139,6 +140,8 @@ export class CapacityGuard {
     throw new StoreError('overloaded', detail, { outcome: 'not_applied', retryable: true, retryAfterS: 60 });
   }
 }
+
+const locksValue = (version: Uint8Array): boolean => isLocked(version) && contentBytesOf(version) > 0;
 
 /** About what the dot and the length of a sibling take. */
 const SIBLING_BYTES = 6;

@@ -85,6 +85,22 @@ export function patchDemand(
   return { ...itemsDemand(bucket, 1, total), cost: SMALL_COST_MAX };
 }
 
+/** A key of a transaction takes two Paxos writes, and its share of two for the record. */
+const TRANSACTION_KEY_COST = 3;
+/** Transactions of more keys are bulk work. */
+const SMALL_TRANSACTION_KEYS_MAX = 10;
+
+/**
+ * A whole transaction or read of several keys, whose first key is in `bucket`. It is admitted once, before its first
+ * lock: a wait after that would keep its keys from others. Under overload, small ones are shed like single requests.
+ */
+export function transactionDemand(bucket: string, keys: number, sentBytes: number): Demand {
+  if (keys <= SMALL_TRANSACTION_KEYS_MAX && keyDemand(bucket, sentBytes).kind === 'keys')
+    return { bucket, kind: 'keys', cost: TRANSACTION_KEY_COST * keys + costOfBytes(sentBytes) };
+  const cost = TRANSACTION_KEY_COST * keys * ITEM_COST + 2 * costOfBytes(sentBytes);
+  return { bucket, kind: 'batches', cost, isPaced: true };
+}
+
 export function listingDemand(request: ListKeysRequest, keys: Pick<KeyApi, 'isIndexed'>): Demand {
   const { bucket, limit, partition, partitionCount = 1 } = request;
   const isOnePartition =

@@ -1,0 +1,97 @@
+/**
+ * What transactions do to one key (`src/features/transactions/`). A step travels and is ordered like a write, but has
+ * no receipt of its own: each is idempotent, and harmless if it comes late (rule record-decides).
+ */
+import { type ByteReader, type ByteWriter, DecodeError } from '../../../core/bytes.ts';
+import type { Sibling } from '../../../core/causality/sibling-list.ts';
+import type { Timestamp } from '../../../core/causality/timestamp.ts';
+import { type Commit, lockOf, readCommit, writeCommit } from '../../../core/versions/lock.ts';
+import { receiptsIn } from './linearizable-receipts.ts';
+
+export type LockStep = TakeLock | Unlock | Claim | Recall;
+
+/** Evaluates the write like any other, but stores its result in a lock. */
+export interface TakeLock {
+  readonly kind: 'lock';
+  readonly record: string;
+  /** The time that the transaction has left. */
+  readonly lifeMs: number;
+  readonly patienceMs: number;
+  /** When the transaction began. The oldest gets a busy key first. */
+  readonly since: Timestamp;
+  /** False for a check or a read: then only the condition counts. */
+  readonly isWrite: boolean;
+}
+
+interface Unlock {
+  readonly kind: 'unlock';
+  readonly record: string;
+  /** Undefined drops any lock of the record. Only a coordinator that will never commit may send that. */
+  readonly id: Timestamp | undefined;
+  readonly isApplied: boolean;
+}
+
+/** Decides a record, unless an earlier claim has. Without `commit`, it aborts. */
+export interface Claim {
+  readonly kind: 'claim';
+  readonly record: string;
+  readonly lifeMs: number;
+  /** For an abort, that of the lock which it is to settle. For a commit, the earliest of all its locks. */
+  readonly stamp: Timestamp;
+  readonly commit: Commit | undefined;
+}
+
+/** Only looks for the write's receipt, and waits for a lock that may yet leave one. */
+interface Recall {
+  readonly kind: 'recall';
+}
+
+/** `done`: there is nothing left to do. Undefined if the step is evaluated like a write. */
+export function verdictOnStep(step: LockStep, current: Sibling | undefined): 'change' | 'done' | undefined {
+  if (step.kind === 'recall') return undefined;
+  if (step.kind === 'claim') return receiptsIn(current).length === 0 ? 'change' : 'done';
+  const lock = lockOf(current);
+  if (step.kind === 'lock') return lock?.record === step.record ? 'done' : undefined;
+  return lock?.record === step.record && (step.id ?? lock.id) === lock.id ? 'change' : 'done';
+}
+
+/**
+ * The order of the requests in a round. Unlocks go first and locks last, so that other requests pass between two
+ * transactions. The oldest transaction gets the lock.
+ */
+export function turnOf(step: LockStep | undefined): number {
+  if (step?.kind === 'lock') return step.since;
+  return step?.kind === 'unlock' ? 0 : 1;
+}
+
+/** The index of a kind is its number in messages between nodes. */
+const KINDS = ['none', 'lock', 'unlock', 'claim', 'recall'] as const;
+
+export function writeStep(out: ByteWriter, step: LockStep | undefined): void {
+  out.u8(KINDS.indexOf(step?.kind ?? 'none'));
+  if (step === undefined || step.kind === 'recall') return;
+  out.string(step.record);
+  if (step.kind === 'unlock') out.varint(step.id ?? 0).u8(Number(step.isApplied));
+  else if (step.kind === 'lock')
+    out.varint(step.lifeMs).varint(step.patienceMs).varint(step.since).u8(Number(step.isWrite));
+  else {
+    out.varint(step.lifeMs).varint(step.stamp);
+    out.u8(Number(step.commit !== undefined));
+    if (step.commit !== undefined) writeCommit(out, step.commit);
+  }
+}
+
+/** Errors: DecodeError. */
+export function readStep(source: ByteReader): LockStep | undefined {
+  const kind = KINDS[source.u8()];
+  if (kind === undefined) throw new DecodeError('an unknown step of a transaction');
+  if (kind === 'none') return undefined;
+  if (kind === 'recall') return { kind };
+  const record = source.string();
+  const timestamp = () => source.varint() as Timestamp;
+  if (kind === 'unlock') return { kind, record, id: timestamp() || undefined, isApplied: source.u8() === 1 };
+  const lifeMs = source.varint();
+  if (kind === 'lock')
+    return { kind, record, lifeMs, patienceMs: source.varint(), since: timestamp(), isWrite: source.u8() === 1 };
+  return { kind, record, lifeMs, stamp: timestamp(), commit: source.u8() === 1 ? readCommit(source) : undefined };
+}
