@@ -1,6 +1,5 @@
 /** The keys under which pages are stored. A page's *owner* is the key whose value it is a part of. */
 import { bucketOf, decodedObjectKey, type ObjectKey, objectKey, type Partition } from '../ids.ts';
-import { isRecordKey, partitionOfRecord } from '../ring/record-keys.ts';
 
 /** Holds the pages of all keys. No client can name it. */
 export const PAGES_BUCKET = '#pages';
@@ -18,8 +17,8 @@ export const ownerKeyOf = (key: ObjectKey): ObjectKey =>
 
 /**
  * Extends a partitioner from the keys of clients to all stored keys. A page lies in the partition of its owner, so that
- * the nodes which have a value's head also have its pages. The record of a transaction names its partition.
+ * the nodes which have a value's head also have its pages.
  */
 export function withPageKeys(partitionOf: (key: ObjectKey) => Partition): (key: ObjectKey) => Partition {
-  return (key) => (isRecordKey(key) ? partitionOfRecord(key) : partitionOf(ownerKeyOf(key)));
+  return (key) => partitionOf(ownerKeyOf(key));
 }

@@ -44,10 +44,11 @@ export class Attempt {
     private readonly patienceMs: number,
   ) {
     const { self, proposers, partitionOf, newIdempotencyKey } = deps;
+    const view = requireView(deps);
     const partitions = plan.items.map(({ stored }) => partitionOf(stored));
-    const at = partitions.find((one) => proposers.inOrder(requireView(deps), one)[0] === self) ?? partitions[0];
+    const at = partitions.find((one) => proposers.inOrder(view, one)[0] === self) ?? partitions[0];
     invariant(at !== undefined, 'a transaction has items');
-    this.record = recordIn(at, newIdempotencyKey().slice(GENERATED_PREFIX.length));
+    this.record = recordIn(at, view.state.ownership.length, newIdempotencyKey().slice(GENERATED_PREFIX.length));
   }
 
   /** Whether a key has the transaction's receipt, which shows that another attempt has committed. */
