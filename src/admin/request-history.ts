@@ -49,14 +49,15 @@ export interface RequestsView extends Omit<RequestsInHour, 'fromMs'> {
     /** Absent in linearizable buckets. */
     readonly explain?: ReadExplanation | WriteExplanation;
   }[];
-  /** As `slow`, for pages of listings and for batches. */
+  /** As `slow`, for pages of listings, batches and transactions. */
   readonly slowBulk: readonly {
     readonly at: string;
-    readonly kind: 'listing' | 'batch';
+    readonly kind: 'listing' | 'batch' | 'transaction';
+    /** Of a transaction, that of its first item. */
     readonly bucket: string;
     /** The prefix of a listing, if it has one. */
     readonly prefix?: string;
-    /** The number of keys in the page, or of items in the batch. */
+    /** The number of keys in the page, or of items. */
     readonly items: number;
     /** The duration without the client's upload and download. */
     readonly ms: number;

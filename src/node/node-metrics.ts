@@ -15,6 +15,7 @@ export function registerNodeMetrics(registry: Registry, node: Node, store: Store
   transferMetrics(metrics, node);
   rpcMetrics(metrics, node);
   requestMetrics(metrics, node);
+  transactionMetrics(metrics, node);
   hintMetrics(metrics, node);
   retentionMetrics(metrics, node);
   antiEntropyMetrics(metrics, node);
@@ -145,6 +146,20 @@ function requestMetrics({ total, duration }: Metrics, { replicas, readRepairs, w
     () => readRepairs.stats().dropped,
   );
   total('read_write_backs', 'Replicas that a read repaired before it returned', () => readRepairs.stats().writtenBack);
+}
+
+function transactionMetrics({ total }: Metrics, { transactions }: Node): void {
+  total('transaction_attempts', 'Attempts to lock the keys of a transaction', () => transactions.attempts);
+  total(
+    'transaction_attempts_aborted',
+    'Attempts that a blocked request has aborted, and that began again',
+    () => transactions.aborted,
+  );
+  total(
+    'transaction_locks_settled',
+    'Locks that this node has tried to settle, because they were held for too long',
+    () => transactions.settled,
+  );
 }
 
 function hintMetrics({ gauge, total }: Metrics, { hints, handoff }: Node): void {

@@ -203,12 +203,12 @@ export class MemoryNodeApi implements admin.NodeApi, api.KeyApi {
   }
 
   /** Transactions are tested on whole nodes. */
-  async transact(): Promise<never> {
+  async transact(_: api.TransactionRequest): Promise<api.TransactionResult> {
     throw new StoreError('not-supported', 'this store has no transactions');
   }
 
-  getTogether(): Promise<never> {
-    return this.transact();
+  async getTogether(_: api.GetTogetherRequest): Promise<readonly api.GetResult[]> {
+    throw new StoreError('not-supported', 'this store has no transactions');
   }
 
   async countKeys(bucket: string): Promise<api.KeyCount> {

@@ -29,7 +29,9 @@ export class SlowLog {
     private readonly logger: Logger,
     private readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs'>,
   ) {
-    this.bulk = new SlowBulkRequests(clock);
+    this.bulk = new SlowBulkRequests(clock, (line, tookMs) => {
+      if (this.isLogged(tookMs)) logger.warn({ ...line, tookMs: Math.round(tookMs) }, 'slow transaction');
+    });
   }
 
   /** Whether to call {@link write} for a request that ends now. */
@@ -77,21 +79,29 @@ export class SlowLog {
 type BulkCode = ErrorCode | 'incomplete';
 
 interface SlowBulkRequest extends Pick<SlowRequest, 'atMs' | 'bucket' | 'tookMs'> {
-  readonly kind: 'listing' | 'batch';
+  readonly kind: 'listing' | 'batch' | 'transaction';
   readonly prefix?: string | undefined;
   readonly items: number;
   /** Undefined if it succeeded. */
   readonly code: BulkCode | undefined;
 }
 
+/** `bucket` and `key` are those of its first item. */
+interface EndedTransaction extends Pick<SlowRequest, 'bucket' | 'key' | 'code'>, Pick<GetRequest, 'traceparent'> {
+  readonly items: number;
+}
+
 /**
- * The slowest pages of listings and the slowest batches. They are ranked apart from requests for single keys, which
- * they would displace, and are not logged, because they may take long on a healthy node.
+ * The slowest pages of listings, batches and transactions. They are ranked apart from requests for single keys, which
+ * they would displace. Listings and batches are not logged, because they may take long on a healthy node.
  */
 export class SlowBulkRequests {
   private readonly slowest = new SlowestRequests<SlowBulkRequest>();
 
-  constructor(private readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs'>) {}
+  constructor(
+    private readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs'>,
+    private readonly logIfSlow?: (line: EndedTransaction, tookMs: number) => void,
+  ) {}
 
   /** Records a page that ends now. `startedMs`: by the monotonic clock. */
   noteListing({ bucket, prefix }: ListKeysRequest, items: number, startedMs: number, code?: BulkCode): void {
@@ -101,6 +111,13 @@ export class SlowBulkRequests {
   /** Records a batch that ends now. `startedMs`: by the monotonic clock. `code`: of its first failed item. */
   noteBatch(bucket: string, items: number, startedMs: number, code?: ErrorCode): void {
     this.note({ kind: 'batch', bucket, items, code }, startedMs);
+  }
+
+  /** Records a transaction that ends now. `startedMs`: by the monotonic clock. */
+  noteTransaction(ended: EndedTransaction, startedMs: number): void {
+    const { bucket, items, code } = ended;
+    this.note({ kind: 'transaction', bucket, items, code }, startedMs);
+    this.logIfSlow?.(ended, this.clock.monotonicMs() - startedMs);
   }
 
   /** Returns up to 50 requests, slowest first. */

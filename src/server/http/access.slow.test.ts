@@ -48,6 +48,7 @@ const NEEDS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   '/v1/tokens': { GET: 'admin', POST: 'admin' },
   '/v1/tokens/:name': { DELETE: 'admin' },
   '/v1/batch/:bucket': { POST: 'any' },
+  '/v1/transaction': { POST: 'any' },
   '/v1/changes/:bucket': { GET: 'read carts', POST: 'read carts' },
   '/v1/kv/:bucket': { GET: 'read carts', POST: 'write carts' },
   '/v1/kv/:bucket/eu/7': {

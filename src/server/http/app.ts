@@ -30,6 +30,7 @@ import {
 } from './request/request-target.ts';
 import { onError } from './response/error-response.ts';
 import { JSON_TYPE, METHODS } from './response/representations.ts';
+import { transactionRoutes } from './transaction/transaction-route.ts';
 
 /** Every HTTP route of a node. `description`: the OpenAPI document, which the build generates from these routes. */
 export function createApp(description: string): Hono<Environment> {
@@ -47,6 +48,7 @@ export function createApp(description: string): Hono<Environment> {
       .route('/', crdtRoutes)
       .route('/', collectionRoutes)
       .route('/', batchRoutes)
+      .route('/', transactionRoutes)
       .route('/', changesRoutes)
       .get('*', serveUi)
       // The others return a `Response`.

@@ -26,6 +26,7 @@ export interface HttpLoad {
 export class HttpMetrics {
   rejectedConnections = 0;
   clientsCutOff = 0;
+  readonly transactions = { applied: 0, read: 0, not_applied: 0, unknown: 0 };
   /** By method, then by status. */
   private readonly requests = new Float64Array(METHODS.length * STATUSES);
   private readonly errors = new Map<ErrorCode, number>();
@@ -57,6 +58,12 @@ export class HttpMetrics {
       'Errors of requests for data, by code. Probes and administration do not count.',
       ['code'],
       () => Array.from(this.dataErrors, ([code, count]) => [{ code }, count]),
+    );
+    counters(
+      'transactions',
+      'Admitted transactions by outcome: applied, read (only gets or checks), not_applied or unknown.',
+      ['outcome'],
+      () => Object.entries(this.transactions).map(([outcome, count]) => [{ outcome }, count]),
     );
     counter(
       'connections_refused',

@@ -46,12 +46,14 @@ function finish(http: HttpContext, ctx: RequestContext): void {
 }
 
 /** For the statistics. Feeds and reads of collections do not count. Batches count by item, unless rejected whole. */
-function kindOf({ method, area, standsFor }: RequestContext, status: number): RequestKind | undefined {
+function kindOf({ method, area, standsFor, keysInBody }: RequestContext, status: number): RequestKind | undefined {
   if (area === 'kv' || area === 'types') {
     if (method === 'PUT' || method === 'DELETE' || method === 'POST' || method === 'PATCH') return 'writes';
     return method === 'GET' || method === 'HEAD' ? 'reads' : undefined;
   }
   if (area === 'collections') return method === 'PUT' || method === 'POST' ? 'writes' : undefined;
+  if (area === 'transaction' && method === 'POST')
+    return keysInBody?.every(({ isWrite }) => !isWrite) ? 'reads' : 'writes';
   return area === 'batch' && isStoreFailure(status) ? (standsFor?.kind ?? 'writes') : undefined;
 }
 

@@ -213,7 +213,7 @@ function SlowRequests({ requests }: { readonly requests: readonly SlowRequest[] 
 function Details({ request }: { readonly request: SlowRequest }): VNode {
   if ('items' in request) {
     const { kind, bucket, prefix, items } = request;
-    const size = kind === 'batch' ? `A batch of ${count(items, 'item')}` : `A page of ${count(items, 'key')}`;
+    const size = kind === 'listing' ? `A page of ${count(items, 'key')}` : `A ${kind} of ${count(items, 'item')}`;
     return (
       <>
         <p class="soft">{size}.</p>

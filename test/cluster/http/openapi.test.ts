@@ -123,6 +123,12 @@ async function callLinearizable(): Promise<void> {
     { op: 'put', key: 'k', value: 'yours', ifNoneMatch: '*' },
   ];
   await call('runBatch', 200, { at: ['locks'], body: { items } });
+  const transact = (status: number, ...sent: readonly object[]) =>
+    call('runTransaction', status, { body: { items: sent.map((item) => ({ bucket: 'locks', ...item })) } });
+  const count = (increment: number) => ({ op: 'update', key: 'n', type: 'counter', operation: { increment, min: 0 } });
+  await transact(200, count(1), { op: 'put', key: 'p', value: 'v' }, { op: 'check', key: 'c', ifNoneMatch: '*' });
+  await transact(412, count(-2), { op: 'delete', key: 'p' });
+  await transact(200, { op: 'get', key: 'p' }, { op: 'get', key: 'c' });
 }
 
 async function callManyKeys(): Promise<void> {

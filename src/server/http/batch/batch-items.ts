@@ -4,7 +4,7 @@ import { bufferOf, isWellFormed } from '../../../core/bytes.ts';
 import { CRDT_RULES } from '../../../core/crdt/crdt-rules.ts';
 import { encodeOperation } from '../../../core/crdt/operation.ts';
 import { boundsIn } from '../../../core/crdt/parse-operation.ts';
-import { DELETE, type KeyChange, type Operate } from '../../../core/key-change.ts';
+import { DELETE, type Delete, type Operate, type Put } from '../../../core/key-change.ts';
 import {
   PATCH_BYTES_MAX,
   PATCH_STEP_BYTES,
@@ -40,7 +40,7 @@ export interface BatchItem {
   readonly key: string;
   readonly headers: RequestHeaders;
   /** Undefined for a read. */
-  readonly change: KeyChange | Patch | undefined;
+  readonly change: Put | Delete | Operate | Patch | undefined;
   /** Of a write. The batch's `r` applies only to reads. */
   readonly r?: QuorumLevel | undefined;
   /** Default: the batch's. */
@@ -75,10 +75,11 @@ type Fields = Readonly<Record<string, unknown>>;
 
 const DELETE_FIELDS: readonly string[] = ['op', 'key', 'context', 'ifMatch', 'ifNoneMatch', 'idempotencyKey', 'r'];
 const PATCH_FIELDS = [...DELETE_FIELDS.filter((name) => name !== 'context'), 'patch', 'ttl', 'expires'];
-const FIELDS: Readonly<Record<string, readonly string[]>> = {
+/** By `op`. */
+export const FIELDS = {
   get: ['op', 'key'],
-  delete: DELETE_FIELDS,
   put: [...DELETE_FIELDS, 'value', 'valueBase64', 'contentType', 'meta', 'ttl', 'expires'],
+  delete: DELETE_FIELDS,
   update: [...DELETE_FIELDS, 'type', 'operation', 'ttl', 'expires', 'keepttl'],
   patch: PATCH_FIELDS,
   merge: PATCH_FIELDS,
@@ -91,14 +92,29 @@ const FIELD_OF_HEADER: Readonly<Record<string, string>> = {
 const NO_HEADERS = noHeaders();
 
 /** Errors: `bad-body`, and those of a single request with the same mistake; their `field` is one of the item's. */
-export function readItem(sent: unknown, limits: ItemLimits): BatchItem {
+export const readItem = (sent: unknown, limits: ItemLimits): BatchItem => itemOf(checkedFields(sent, FIELDS), limits);
+
+/** Errors: `bad-body`, unless it has one of these operations, and only fields of that. */
+export function checkedFields(sent: unknown, byOp: Readonly<Record<string, readonly string[]>>): Fields {
   if (typeof sent !== 'object' || sent === null || Array.isArray(sent)) throw badField('', 'expected an object');
   const fields = sent as Fields;
   const { op } = fields;
-  const known = typeof op === 'string' && Object.hasOwn(FIELDS, op) ? FIELDS[op] : undefined;
-  if (known === undefined) throw badField('op', 'expected get, put, delete, update, patch or merge');
+  const known = typeof op === 'string' && Object.hasOwn(byOp, op) ? byOp[op] : undefined;
+  if (known === undefined)
+    throw badField(
+      'op',
+      `expected ${Object.keys(byOp)
+        .join(', ')
+        .replace(/, (?!.*,)/, ' or ')}`,
+    );
   for (const name in fields)
     if (!known.includes(name)) throw badField(name, `a ${op} has no such field: expected ${known.join(', ')}`);
+  return fields;
+}
+
+/** Errors: as {@link readItem}. */
+export function itemOf(fields: Fields, limits: ItemLimits): BatchItem {
+  const { op } = fields;
   const key = textOf(fields, 'key') ?? '';
   checkKey(key);
   if (op === 'get') return { key, headers: NO_HEADERS, change: undefined };
@@ -157,12 +173,16 @@ export async function readItems(batch: Batch, sent: readonly unknown[]): Promise
     return items;
   } catch (error) {
     if (!(error instanceof StoreError) || error.code === 'unauthorized') throw error;
-    const { field } = error.details;
-    const path = field === undefined ? `items.${items.length}` : `items.${items.length}.${field}`;
-    // Another status, such as 413, would blame the request as a whole.
-    const code = PROBLEMS[error.code].status === 400 ? error.code : 'bad-body';
-    throw new StoreError(code, `${path}: ${error.message}`, { field: path });
+    throw inItems(items.length, error);
   }
+}
+
+/** The error of one item, as a 400 of its request. Another status, such as 413, would blame the request as a whole. */
+export function inItems(index: number, error: StoreError): StoreError {
+  const { field } = error.details;
+  const path = field === undefined ? `items.${index}` : `items.${index}.${field}`;
+  const code = PROBLEMS[error.code].status === 400 ? error.code : 'bad-body';
+  return new StoreError(code, `${path}: ${error.message}`, { field: path });
 }
 
 export function lineError(error: StoreError): StoreError {
@@ -267,7 +287,7 @@ function bytesOf(value: unknown): Buffer {
   return Buffer.from(value, 'utf8');
 }
 
-function textOf(fields: Fields, name: string): string | undefined {
+export function textOf(fields: Fields, name: string): string | undefined {
   const text = fields[name];
   if (text === undefined) return undefined;
   if (typeof text !== 'string') throw badField(name, 'expected text');
@@ -275,7 +295,7 @@ function textOf(fields: Fields, name: string): string | undefined {
   return text;
 }
 
-function badField(field: string, reason: string): StoreError {
+export function badField(field: string, reason: string): StoreError {
   return new StoreError('bad-body', reason, field === '' ? {} : { field });
 }
 

@@ -60,7 +60,7 @@ export function sendOutcomes(
   sendBytes(ctx, 200, headers, write(items));
 }
 
-const needsJson = (outcome: ItemOutcome | undefined): boolean =>
+export const needsJson = (outcome: ItemOutcome | undefined): boolean =>
   outcome?.kind !== 'failed' && outcome?.result.siblings?.some(siblingNeedsJson) === true;
 
 /** The latest epoch in which an item was served; 0 if none was. */

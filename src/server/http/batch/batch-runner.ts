@@ -1,9 +1,8 @@
 import type { Condition } from '../../../core/condition.ts';
 import { TIMEOUT_MS_MAX } from '../../../core/timeout.ts';
-import { PreconditionFailed } from '../../../features/linearizable/requests/precondition-failed.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import { EndOfStep } from '../../../platform/scheduling/end-of-step.ts';
-import type { SiblingView, WriteRequest, WriteResult } from '../../../replication/coordinator/api.ts';
+import type { WriteRequest, WriteResult } from '../../../replication/coordinator/api.ts';
 import { costOfBytes, type Demand, FEW_KEYS_MAX, itemsDemand, patchDemand } from '../../serving/admission/demand.ts';
 import { type SharedPermit, sharedAmong } from '../../serving/admission/shared-permit.ts';
 import type { Permit } from '../../serving/admission/work.ts';
@@ -14,10 +13,9 @@ import { ageOf, traceparentOf } from '../request/request-headers.ts';
 import { writeCondition } from '../request/write-condition.ts';
 import { outcomeOf } from '../request-runner.ts';
 import { asStoreError } from '../response/error-response.ts';
-import { etagOf } from '../response/representations.ts';
 import { PROBLEMS } from '../response/response.ts';
 import { type BatchItem, checkOversized, itemPermission, keepingTtl, lineError } from './batch-items.ts';
-import { type ItemOutcome, valueBytesOf } from './item-outcome.ts';
+import { type ItemOutcome, valueBytesOf, withFencing } from './item-outcome.ts';
 
 export type ItemDone = (outcome: ItemOutcome) => void;
 
@@ -232,17 +230,8 @@ class RunningItem {
   private leave(outcome: ItemOutcome): void {
     this.permit?.release(costOfBytes(valueBytesOf(outcome)));
     this.runner.ended(this);
-    const value = linearizableValue(outcome);
-    if (value?.fencingToken === undefined) return this.done(outcome);
-    const etag = etagOf(this.runner.http.creation, [value], 'value');
-    this.done({ ...outcome, fencing: { etag, fence: value.fencingToken } });
+    this.done(withFencing(outcome, this.runner.http.creation));
   }
-}
-
-function linearizableValue(outcome: ItemOutcome): SiblingView | undefined {
-  if (outcome.kind === 'failed') return outcome.error instanceof PreconditionFailed ? outcome.error.current : undefined;
-  const first = outcome.result.siblings?.[0];
-  return outcome.kind === 'written' ? (outcome.result.written ?? first) : first;
 }
 
 function lateError(isRead: boolean): StoreError {

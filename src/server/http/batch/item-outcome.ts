@@ -1,13 +1,14 @@
 /** The outcome of a batch's item, and its form in a response. */
 
 import { stringifyExact } from '../../../core/text/exact-json.ts';
-import { OutOfBounds } from '../../../features/linearizable/requests/precondition-failed.ts';
+import { OutOfBounds, PreconditionFailed } from '../../../features/linearizable/requests/precondition-failed.ts';
 import { siblingFields, type ValueFields, versionFields } from '../../../keys/sibling-json.ts';
 import type { StoreError } from '../../../platform/contracts/errors.ts';
 import { isoDate } from '../../../platform/encoding/date-text.ts';
 import { jsonValue } from '../../../platform/encoding/json-value.ts';
-import type { GetResult, WriteResult } from '../../../replication/coordinator/api.ts';
+import type { GetResult, SiblingView, WriteResult } from '../../../replication/coordinator/api.ts';
 import { readReport, writeReport } from '../data/kv-response.ts';
+import { etagOf } from '../response/representations.ts';
 import { PROBLEMS, problemFields, retryAfterS } from '../response/response.ts';
 
 export type ItemOutcome = (
@@ -21,6 +22,18 @@ export type ItemOutcome = (
 
 const NO_SIBLINGS: readonly never[] = [];
 const NOT_FOUND = { code: 'not-found', detail: 'the key does not exist' };
+
+export function withFencing(outcome: ItemOutcome, creation: string): ItemOutcome {
+  const value = linearizableValue(outcome);
+  if (value?.fencingToken === undefined) return outcome;
+  return { ...outcome, fencing: { etag: etagOf(creation, [value], 'value'), fence: value.fencingToken } };
+}
+
+function linearizableValue(outcome: ItemOutcome): SiblingView | undefined {
+  if (outcome.kind === 'failed') return outcome.error instanceof PreconditionFailed ? outcome.error.current : undefined;
+  const first = outcome.result.siblings?.[0];
+  return outcome.kind === 'written' ? (outcome.result.written ?? first) : first;
+}
 
 export function lineOf(outcome: ItemOutcome): string {
   return `${stringifyExact(itemResponse(outcome, jsonValue))}\n`;

@@ -1,11 +1,18 @@
-/** The operations on keys, types, collections, batches and change feeds. */
+/** The operations on keys, types, collections, batches, transactions and change feeds. */
 
 import { z } from 'zod';
 import { CRDT_TYPES, type CrdtType } from '../../../core/versions/version.ts';
 import { DEFAULT_CONTENT_TYPE } from '../../../keys/sibling-json.ts';
 import { PATCH_TYPES } from '../../../platform/encoding/patch-types.ts';
 import { CURSOR_BODY } from '../data/changes-route.ts';
-import { BATCH_PREFIX, COLLECTIONS_PREFIX, FEED_PREFIX, KV_PREFIX, TYPES_PREFIX } from '../request/request-target.ts';
+import {
+  BATCH_PREFIX,
+  COLLECTIONS_PREFIX,
+  FEED_PREFIX,
+  KV_PREFIX,
+  TRANSACTION_PATH,
+  TYPES_PREFIX,
+} from '../request/request-target.ts';
 import { EVENTS_TYPE, JSON_TYPE, LINES_TYPE, MESSAGE_PACK_TYPE } from '../response/representations.ts';
 import { PROBLEM_TYPE } from '../response/response.ts';
 import { EXPLANATION } from './explanation-schemas.ts';
@@ -24,6 +31,8 @@ import {
   PIECES,
   PROBLEM,
   SIBLINGS,
+  TRANSACTION,
+  TRANSACTION_RESULT,
 } from './key-schemas.ts';
 import type { Operation, OperationResponse } from './operation.ts';
 import {
@@ -48,6 +57,7 @@ import {
   RETRY_HEADERS,
   TOUCH_QUERY,
   TRACE_HEADERS,
+  TRANSACTION_QUERY,
   VALUE_HEADERS,
 } from './parameters.ts';
 
@@ -279,6 +289,27 @@ const BATCHES: Operation = {
   },
 };
 
+const TRANSACTIONS: Operation = {
+  method: 'POST',
+  path: TRANSACTION_PATH,
+  id: 'runTransaction',
+  tag: 'transactions',
+  summary: 'Change several keys together, or read them at one moment',
+  description:
+    'All items are applied, or none. Each needs its own right. The error of one item has its index in `item`.',
+  right: 'token',
+  query: TRANSACTION_QUERY,
+  headers: RETRY_HEADERS,
+  body: { [JSON_TYPE]: TRANSACTION, [MESSAGE_PACK_TYPE]: BYTES },
+  responses: {
+    200: {
+      description: 'A result for each item, in the order and the format of the request.',
+      content: { [JSON_TYPE]: TRANSACTION_RESULT, [MESSAGE_PACK_TYPE]: BYTES },
+    },
+    412: conditionFailed,
+  },
+};
+
 const feed = {
   path: `${FEED_PREFIX}{bucket}`,
   tag: 'changes',
@@ -306,4 +337,11 @@ const CHANGES: readonly Operation[] = [
   },
 ];
 
-export const KEY_OPERATIONS = [...KEYS, ...CRDT_TYPES.flatMap(crdtOperations), ...COLLECTIONS, BATCHES, ...CHANGES];
+export const KEY_OPERATIONS = [
+  ...KEYS,
+  ...CRDT_TYPES.flatMap(crdtOperations),
+  ...COLLECTIONS,
+  BATCHES,
+  TRANSACTIONS,
+  ...CHANGES,
+];

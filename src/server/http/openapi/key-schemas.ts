@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { OPERATIONS_MAX } from '../../../core/patches/patch.ts';
+import { TRANSACTION_KEYS_MAX } from '../../../core/transaction-limits.ts';
 import { CRDT_TYPES, type CrdtType } from '../../../core/versions/version.ts';
 import { CONTENT_TYPES } from '../../../features/collections/types/json-form.ts';
 import { ERROR_CODES, FAILURE_CODES } from '../../../platform/contracts/errors.ts';
@@ -56,6 +57,7 @@ export const PROBLEM = z
     detail: text,
     instance: text.optional(),
     field: text.optional().describe('The parameter, header or field of the body that is invalid.'),
+    item: z.int().optional().describe('The index of the item for which a transaction was refused.'),
     operation: z.int().optional().describe('The index of the operation that has made a patch fail.'),
     required: z.int().optional().describe('The number of replicas that the quorum needed.'),
     acked: texts.optional(),
@@ -192,21 +194,21 @@ export const JSON_PATCH = z
   .max(OPERATIONS_MAX);
 
 const { context: _, ...conditional } = write;
-const patchItem = (op: string, format: string) =>
-  z.strictObject({ op: z.literal(op), ...conditional, patch: text.describe(`A ${format}, as text.`), ...expiry });
+const patchItems = (common: z.ZodRawShape) =>
+  Object.entries({ patch: 'JSON Patch', merge: 'JSON Merge Patch' }).map(([op, format]) =>
+    z.strictObject({ op: z.literal(op), ...common, patch: text.describe(`A ${format}, as text.`), ...expiry }),
+  );
+const content = {
+  value: text.optional().describe('Either this or `valueBase64` is required.'),
+  valueBase64: base64.optional(),
+  contentType: text.optional(),
+  meta: z.record(text, text).optional(),
+};
 
 export const BATCH_ITEM = z
   .discriminatedUnion('op', [
     z.strictObject({ op: z.literal('get'), key: text }),
-    z.strictObject({
-      op: z.literal('put'),
-      ...write,
-      value: text.optional().describe('Either this or `valueBase64` is required.'),
-      valueBase64: base64.optional(),
-      contentType: text.optional(),
-      meta: z.record(text, text).optional(),
-      ...expiry,
-    }),
+    z.strictObject({ op: z.literal('put'), ...write, ...content, ...expiry }),
     z.strictObject({ op: z.literal('delete'), ...write }),
     z.strictObject({
       op: z.literal('update'),
@@ -216,8 +218,7 @@ export const BATCH_ITEM = z
       ...expiry,
       keepttl: z.boolean().optional().describe("As the parameter of a single increment. Default: the batch's."),
     }),
-    patchItem('patch', 'JSON Patch'),
-    patchItem('merge', 'JSON Merge Patch'),
+    ...patchItems(conditional),
   ])
   .meta({ id: 'BatchItem' });
 
@@ -245,3 +246,39 @@ export const ITEM_RESULT = z
 const OMITTED = z.object({ omitted: z.literal(true).describe('In a shared request: send this get alone.') });
 
 export const BATCH_RESULT = z.object({ items: z.array(z.union([ITEM_RESULT, OMITTED])) }).meta({ id: 'BatchResult' });
+
+const named = { bucket: text.describe('A linearizable bucket.'), key: text };
+const inTransaction = { ...named, ifMatch: write.ifMatch, ifNoneMatch: write.ifNoneMatch };
+
+const transactionItem = z
+  .discriminatedUnion('op', [
+    z.strictObject({ op: z.literal('get'), ...named }),
+    z.strictObject({ op: z.literal('put'), ...inTransaction, ...content, ...expiry }),
+    z.strictObject({ op: z.literal('delete'), ...inTransaction }),
+    z.strictObject({
+      op: z.literal('update'),
+      ...inTransaction,
+      type: z.literal('counter'),
+      operation: counterOperation,
+      ...expiry,
+      keepttl: z.boolean().optional().describe('As the parameter of a single increment.'),
+    }),
+    ...patchItems(inTransaction),
+    z.strictObject({ op: z.literal('check'), ...inTransaction }).describe('Needs a condition, and changes nothing.'),
+  ])
+  .meta({ id: 'TransactionItem' });
+
+export const TRANSACTION = z
+  .strictObject({ items: z.array(transactionItem).max(TRANSACTION_KEYS_MAX).describe('Only gets, or none.') })
+  .meta({ id: 'Transaction' });
+
+const transactionItemResult = ITEM_RESULT.pick({ etag: true, fence: true, error: true })
+  .extend({
+    status: z.int().describe('200 for a counter or a value that was read, 404 for a missing one, and otherwise 204.'),
+    ...version.partial().shape,
+    sum: z.int().optional().describe("A counter's value after its increment."),
+    lost: z.literal(true).optional().describe('After a retry: the write was applied, but its result is lost.'),
+  })
+  .meta({ id: 'TransactionItemResult' });
+
+export const TRANSACTION_RESULT = z.object({ items: z.array(transactionItemResult) }).meta({ id: 'TransactionResult' });

@@ -172,3 +172,19 @@ describe('an item of a batch', () => {
     expect(description.mismatch(schema, item) === undefined).toBe(rejectionOf(item) === undefined);
   });
 });
+
+test('an item of a transaction has the operations and fields that the parser accepts', async () => {
+  const listed = async (item: object) => {
+    const body = JSON.stringify({ items: [item] });
+    const response = await http.request('POST', '/v1/transaction', ['Content-Type: application/json'], body);
+    return (response.json() as { detail: string }).detail
+      .replace(/.*expected /, '')
+      .split(/, | or /)
+      .sort();
+  };
+  const described: { properties: { op: { const: string } } }[] =
+    JSON.parse(text).components.schemas.TransactionItem.oneOf;
+  expect(described.map(({ properties }) => properties.op.const).sort()).toEqual(await listed({}));
+  for (const { properties } of described)
+    expect(Object.keys(properties).sort()).toEqual(await listed({ op: properties.op.const, unknown: 1 }));
+});

@@ -11,7 +11,17 @@ export interface Operation {
   readonly path: string;
   /** Generated clients name their methods by it, so it must never change. */
   readonly id: string;
-  readonly tag: 'keys' | 'types' | 'collections' | 'batches' | 'changes' | 'buckets' | 'cluster' | 'tokens' | 'node';
+  readonly tag:
+    | 'keys'
+    | 'types'
+    | 'collections'
+    | 'batches'
+    | 'transactions'
+    | 'changes'
+    | 'buckets'
+    | 'cluster'
+    | 'tokens'
+    | 'node';
   readonly summary: string;
   readonly description?: string;
   readonly right: Right | 'read' | 'write';

@@ -78,6 +78,8 @@ export const BATCH_QUERY = {
 const { w, pw, sloppy, ttl, expires } = EXPIRING_QUERY;
 export const TOUCH_QUERY = { ttl, expires, r: READ_QUERY.r, w, pw, sloppy, timeout };
 
+export const TRANSACTION_QUERY = { timeout };
+
 export const LIST_QUERY = {
   prefix,
   start: text('Only this key and later ones.'),

@@ -298,7 +298,7 @@ export const REQUESTS = objectOf<RequestsView>()('RequestsView', {
   slowBulk: z.array(
     z.object({
       at: time,
-      kind: z.enum(['listing', 'batch']),
+      kind: z.enum(['listing', 'batch', 'transaction']),
       bucket: text,
       prefix: text.optional(),
       items: int,

@@ -97,6 +97,10 @@ export function batchParameters(query: string | undefined) {
   return { ...readOf(given), ...writeOf(given), keepsTtl: keepsTtlOf(given.get('keepttl')), isShared };
 }
 
+export function transactionParameters(query: string | undefined) {
+  return { timeoutMs: timeoutOf(readQuery(query, ['timeout']).get('timeout')) };
+}
+
 /** The maximum of keys in one response, and the default of `limit`. */
 export const LIST_LIMIT_MAX = 1000;
 

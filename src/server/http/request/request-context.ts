@@ -7,7 +7,7 @@ import type { Permit } from '../../serving/admission/work.ts';
 import type { AuthState } from '../../serving/guard.ts';
 import type { RequestDeadline } from '../../serving/request-deadline.ts';
 import { credentialsIn, noHeaders, type RequestHeaders } from './request-headers.ts';
-import { type Area, areaOf, splitTarget } from './request-target.ts';
+import { type Area, areaOf, type ObjectAddress, splitTarget } from './request-target.ts';
 
 interface RequestSource {
   /** Whether the server would serve another request after the current one. */
@@ -46,6 +46,8 @@ export class RequestContext {
   heldBytes = 0;
   /** The single requests that a shared one stands for. */
   standsFor: { readonly kind: RequestKind; readonly count: number; keys?: readonly string[] } | undefined;
+  /** The keys of a transaction, once its body is parsed. */
+  keysInBody: readonly (ObjectAddress & { readonly isWrite: boolean })[] | undefined;
   /** Of the response's body, so far. */
   sentBytes = 0;
   /** Its seats, once it has been admitted. */

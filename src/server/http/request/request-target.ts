@@ -25,19 +25,21 @@ function withoutAuthority(target: string): string {
 
 export const KV_PREFIX = '/v1/kv/';
 export const BATCH_PREFIX = '/v1/batch/';
+export const TRANSACTION_PATH = '/v1/transaction';
 export const FEED_PREFIX = '/v1/changes/';
 /** Prefix of the paths of CRDTs: `/v1/types/TYPE/BUCKET/KEY`. */
 export const TYPES_PREFIX = '/v1/types/';
 export const COLLECTIONS_PREFIX = '/v1/collections/';
 
 /** The part of the server that a path belongs to, whether or not it has a route. `admin` is the rest of the API. */
-export type Area = 'kv' | 'types' | 'collections' | 'batch' | 'feed' | 'admin' | 'ui' | 'other';
+export type Area = 'kv' | 'types' | 'collections' | 'batch' | 'transaction' | 'feed' | 'admin' | 'ui' | 'other';
 
 export function areaOf(path: string): Area {
   if (path.startsWith(KV_PREFIX)) return 'kv';
   if (path.startsWith(TYPES_PREFIX)) return 'types';
   if (path.startsWith(COLLECTIONS_PREFIX)) return 'collections';
   if (path.startsWith(BATCH_PREFIX)) return 'batch';
+  if (path === TRANSACTION_PATH) return 'transaction';
   if (path.startsWith(FEED_PREFIX)) return 'feed';
   if (path.startsWith(UI_PATH)) return 'ui';
   return path.startsWith('/v1/') ? 'admin' : 'other';
@@ -47,7 +49,7 @@ export function areaOf(path: string): Area {
 export const isKeyArea = (area: Area): boolean => area === 'kv' || area === 'types' || area === 'collections';
 
 /** Whether the area is for keys and values. */
-export const isDataArea = (area: Area): boolean => isKeyArea(area) || area === 'batch';
+export const isDataArea = (area: Area): boolean => isKeyArea(area) || area === 'batch' || area === 'transaction';
 
 interface KeyRequest {
   readonly path: string;

@@ -14,10 +14,16 @@ export function writeCondition(http: HttpContext, bucket: string, headers: Reque
   const { ifMatch, ifNoneMatch, ifUnmodifiedSince } = headers;
   if (ifMatch === undefined && ifNoneMatch === undefined && ifUnmodifiedSince === undefined) return undefined;
   if (ifUnmodifiedSince !== undefined || http.api.bucket(bucket).conflict !== 'refuse') rejectConditionalWrite(headers);
+  return conditionIn(headers, http.creation);
+}
+
+/** As {@link writeCondition}, for a bucket that is known to be linearizable. Errors: bad-header. */
+export function conditionIn({ ifMatch, ifNoneMatch }: Conditions, creation: string): Condition | undefined {
+  if (ifMatch === undefined && ifNoneMatch === undefined) return undefined;
   if (ifMatch !== undefined && ifNoneMatch !== undefined)
     throw badHeader('If-None-Match', 'expected If-Match or If-None-Match, not both');
   if (ifMatch !== undefined)
-    return ifMatch.trim() === '*' ? { kind: 'present' } : { kind: 'written-by', dots: dotsIn(ifMatch, http.creation) };
+    return ifMatch.trim() === '*' ? { kind: 'present' } : { kind: 'written-by', dots: dotsIn(ifMatch, creation) };
   if (ifNoneMatch?.trim() === '*') return { kind: 'absent' };
   throw badHeader('If-None-Match', 'If-None-Match on a write: expected *');
 }

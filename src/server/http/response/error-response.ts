@@ -68,8 +68,8 @@ function respondWithError(http: HttpContext, ctx: RequestContext, error: StoreEr
     if (ctx.allow !== undefined) headers.push('Allow', ctx.allow);
     if (error.code === 'unsupported-media-type' && ctx.method === 'PATCH')
       headers.push('Accept-Patch', patchTypesOf(ctx));
-    if (error instanceof PreconditionFailed && error.current !== undefined)
-      headers.push(...fencingHeaders(http, error.current));
+    const current = failedConditionOf(error)?.current;
+    if (current !== undefined) headers.push(...fencingHeaders(http, current));
     sendProblem(ctx, withCurrent(http, ctx, error), headers);
   } catch (cause) {
     const traceparent = traceparentOf(ctx.headers);
@@ -84,8 +84,13 @@ const patchTypesOf = ({ area }: RequestContext): string =>
 
 /** Adds the current value for a client that has requested it, and may still see it. */
 function withCurrent(http: HttpContext, ctx: RequestContext, error: StoreError): StoreError {
-  if (!(error instanceof PreconditionFailed) || error.current === undefined || !error.returnsValue) return error;
-  if (http.guard?.rejection(ctx) !== undefined) return error;
-  const { code, message, details, current } = error;
-  return new StoreError(code, message, { ...details, present: versionFields(current, jsonValue) });
+  const { current, returnsValue } = failedConditionOf(error) ?? {};
+  if (current === undefined || !returnsValue || http.guard?.rejection(ctx) !== undefined) return error;
+  return new StoreError(error.code, error.message, { ...error.details, present: versionFields(current, jsonValue) });
+}
+
+/** The error of a transaction has that of its item as its cause. */
+function failedConditionOf(error: StoreError): PreconditionFailed | undefined {
+  const own = error.details.item === undefined ? error : error.cause;
+  return own instanceof PreconditionFailed ? own : undefined;
 }

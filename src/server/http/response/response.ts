@@ -175,12 +175,13 @@ export function problemText(error: ProblemFacts, instance: string | undefined): 
 export function problemFields(error: ProblemFacts) {
   const kind = PROBLEMS[error.code];
   const { required, acked, failed, pending, owners, linearizable } = error.details;
-  const { outcome, retryable, epoch, field, operation, present, explain } = error.details;
+  const { outcome, retryable, epoch, field, item, operation, present, explain } = error.details;
   return {
     title: kind.title,
     code: error.code,
     detail: error.message,
     field,
+    item,
     operation,
     required,
     acked,
