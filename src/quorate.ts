@@ -32,6 +32,7 @@ export type {
   ClientOptions,
   DeleteOptions,
   DeletePrefixOptions,
+  GetTogetherOptions,
   KeysOptions,
   ListOptions,
   PatchOptions,
@@ -40,6 +41,7 @@ export type {
   ReadOptions,
   SignalOption,
   TouchOptions,
+  TransactionOptions,
   UpdateOptions,
 } from './client/calls/call-options.ts';
 export { ClientError, type ProblemFields } from './client/client-error.ts';
@@ -53,6 +55,16 @@ export {
 export type { FeedEvent, KeyChange } from './client/many-keys/change-feed.ts';
 export type { ListedEntry, ListPage } from './client/many-keys/listing.ts';
 export type { ChangeFeed } from './client/many-keys/start-feed.ts';
+export type {
+  BucketAndKey,
+  CheckedResult,
+  CounterResult,
+  LostResult,
+  ReadResults,
+  TransactionItem,
+  TransactionResult,
+  TransactionResults,
+} from './client/many-keys/transaction.ts';
 export { QuorateClient } from './client/quorate-client.ts';
 export { DELETE, UNCHANGED, type UpdateFunction, type UpdateResult } from './client/update/update-key.ts';
 export type { Collection, Piece, PieceOptions, ReadPiece } from './client/values/collection.ts';

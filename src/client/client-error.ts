@@ -32,6 +32,8 @@ export interface ProblemFields {
   readonly present?: { readonly value: string };
   /** The index of the operation that has made a patch fail. */
   readonly operation?: number;
+  /** The index of the item for which a transaction was refused. */
+  readonly item?: number;
   /** From `Retry-After`. */
   readonly retryAfterS?: number;
 }
@@ -55,6 +57,11 @@ export class ClientError extends Error {
 
   get outcome(): WriteOutcome | undefined {
     return this.problem.outcome;
+  }
+
+  /** The index of the item for which a transaction was refused. */
+  get item(): number | undefined {
+    return this.problem.item;
   }
 }
 

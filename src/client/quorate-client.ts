@@ -11,6 +11,7 @@ import {
   checkOptions,
   type DeleteOptions,
   type DeletePrefixOptions,
+  type GetTogetherOptions,
   type KeysOptions,
   type ListOptions,
   type PatchOptions,
@@ -19,6 +20,7 @@ import {
   type ReadOptions,
   type ScanOptions,
   type TouchOptions,
+  type TransactionOptions,
   type UpdateOptions,
 } from './calls/call-options.ts';
 import {
@@ -43,6 +45,7 @@ import {
   type BatchResult,
   checkItems,
   deleteItem,
+  encodeBatch,
   putItem,
   type SentItem,
   sentItem,
@@ -65,7 +68,18 @@ import {
 } from './many-keys/listing.ts';
 import { PrefixDeletion } from './many-keys/prefix-deletion.ts';
 import { type ScannedPage, type ScanPosition, scan } from './many-keys/scan.ts';
+import { isReadOnly, sendTransaction } from './many-keys/send-transaction.ts';
 import { type ChangeFeed, startFeed } from './many-keys/start-feed.ts';
+import {
+  type BucketAndKey,
+  type ReadResults,
+  type SentTransactionItem,
+  sentGets,
+  sentTransactionItems,
+  type TransactionItem,
+  type TransactionResults,
+  transactionResults,
+} from './many-keys/transaction.ts';
 import { type Credentials, credentialsOf } from './requests/credentials.ts';
 import { Hedging } from './requests/hedging.ts';
 import { badResponse, documentOf, type NodeResponse, problemOf } from './requests/response.ts';
@@ -427,7 +441,7 @@ export class QuorateClient extends ClusterAdmin {
 
   /**
    * Sends up to 1000 operations in one request, and returns their results in the same order. Those of one key run in
-   * order; a batch is not a transaction. Rejects only if the whole request fails, so check each result.
+   * order; unlike {@link transact}, each can fail alone. Rejects only if the whole request fails, so check each result.
    * @example throwIfFailed(await client.batch('carts', [{ op: 'get', key: '1' }, { op: 'delete', key: '2' }]));
    */
   async batch(
@@ -440,9 +454,50 @@ export class QuorateClient extends ClusterAdmin {
     const sent = Promise.all(items.map((item) => sentItem(bucket, item)));
     // Its error is thrown in the batch's turn.
     sent.catch(() => {});
-    const keys = this.isBatching ? [...new Set(items.map(({ key }) => key))] : [];
+    const keys = this.isBatching ? items.map(({ key }) => key) : [];
     const turn: TurnKind = items.every(({ op }) => op === 'get') ? 'read' : 'exclusive';
     return this.keyOrder.run(bucket, keys, turn, options, async (call) => this.batches.send(bucket, await sent, call));
+  }
+
+  /**
+   * Changes up to 100 keys of linearizable buckets: all of them or none, and only once. Returns a result for each item.
+   * Errors: that of one item, such as `precondition-failed`, with its index in `item`.
+   * @example
+   * const [from] = await client.transact([
+   *   { bucket: 'wallets', key: 'ada', op: 'update', type: 'counter', operation: { increment: -20, min: 0 } },
+   *   { bucket: 'wallets', key: 'bob', op: 'update', type: 'counter', operation: { increment: 20 } },
+   * ]);
+   */
+  transact<const Items extends readonly TransactionItem[]>(
+    items: Items,
+    options?: TransactionOptions,
+  ): Promise<TransactionResults<Items>>;
+  async transact(items: readonly TransactionItem[], options: TransactionOptions = {}): Promise<readonly object[]> {
+    options = readOptions(options, 'transaction');
+    const sent = sentTransactionItems(items);
+    // Its error is thrown in the transaction's turn.
+    sent.catch(() => {});
+    const turn = isReadOnly(items) ? 'read' : 'exclusive';
+    return this.keyOrder.runAcross(items, turn, options, async (call) => this.sendItems(await sent, call));
+  }
+
+  /**
+   * Reads up to 100 keys of linearizable buckets at one moment. A result's `context` can be the condition of an item of
+   * {@link transact}.
+   * @example const [ada, bob] = await client.getTogether([{ bucket: 'wallets', key: 'ada' }, { bucket: 'wallets', key: 'bob' }]);
+   */
+  getTogether<const Keys extends readonly BucketAndKey[]>(
+    keys: Keys,
+    options?: GetTogetherOptions,
+  ): Promise<ReadResults<Keys>>;
+  async getTogether(keys: readonly BucketAndKey[], options: GetTogetherOptions = {}): Promise<readonly object[]> {
+    options = readOptions(options, 'getTogether');
+    const items = sentGets(keys);
+    return this.keyOrder.runAcross(items, 'read', options, (call) => this.sendItems(items, call));
+  }
+
+  private async sendItems(items: readonly SentTransactionItem[], options: TransactionOptions) {
+    return transactionResults(await sendTransaction(this.calls, { items, ...encodeBatch(items) }, options), items);
   }
 
   /**

@@ -15,6 +15,7 @@ import { print, say, table } from '../terminal.ts';
 import { deletePrefix } from './delete-prefix.ts';
 import { type DumpOptions, dump } from './dump-command.ts';
 import { changes, type ListCommandOptions, list, versionDocument } from './list-command.ts';
+import { transact } from './transact-command.ts';
 
 interface KeyOptions extends UrlOptions {
   readonly showContext?: true;
@@ -85,6 +86,11 @@ export function addDataCommands(program: Command, exitWith: ExitWith): void {
         return deletePrefix(bucket, prefix ?? '', options);
       }),
     );
+  remote(program, 'transact', 'apply all items or none, and print their results; exit with 6 if a condition fails')
+    .argument('[file]', 'a JSON list of items, as for POST /v1/transaction; stdin by default')
+    .option('--idempotency-key <name>', 'retries with this name are applied once')
+    .option('--timeout <duration>', "the request's deadline", timeoutMs)
+    .action(exitWith(transact));
   remote(program, 'list', 'print the sorted keys of a bucket, one per line')
     .argument('<bucket>')
     .option('--prefix <prefix>', 'only keys with this prefix', onlyOne)

@@ -176,6 +176,18 @@ export interface BatchOptions extends CallOptions {
   readonly ttl?: string | undefined;
 }
 
+/** The options of `getTogether`. */
+export interface GetTogetherOptions extends Omit<CallOptions, 'sloppy'> {}
+
+/** The options of `transact`. */
+export interface TransactionOptions extends GetTogetherOptions {
+  /**
+   * At most 64 bytes. A call with the same key and the same items within 10 minutes gets the first results, and is not
+   * applied again. Default: a new one, which covers the client's own retries.
+   */
+  readonly idempotencyKey?: string | undefined;
+}
+
 /** Selects keys of a bucket, in byte order of their UTF-8. */
 export interface KeysOptions extends Pick<CallOptions, 'timeoutMs' | 'signal'> {
   readonly prefix?: string | undefined;
@@ -250,6 +262,8 @@ export const OPTIONS = {
   patch: namesOf<PatchOptions>()('w', 'pw', 'ttl', 'expires', 'context', 'idempotencyKey', 'ifMatch', ...EVERY_CALL),
   update: namesOf<UpdateOptions>()('r', 'pr', ...OF_WRITE, 'keep', 'attempts', ...EVERY_CALL),
   batch: namesOf<BatchOptions>()('r', 'pr', 'w', 'pw', 'ttl', ...EVERY_CALL),
+  transaction: namesOf<TransactionOptions>()('idempotencyKey', 'timeoutMs', 'signal'),
+  getTogether: namesOf<GetTogetherOptions>()('timeoutMs', 'signal'),
   touch: namesOf<TouchOptions>()('ttl', 'expires', 'r', 'w', 'pw', 'ifMatch', ...DEGRADE, ...EVERY_CALL),
   keys: namesOf<KeysOptions>()(...RANGE, 'reverse', 'r', 'timeoutMs', 'partial', 'signal'),
   list: namesOf<ListOptions>()(
@@ -273,7 +287,7 @@ export type OptionsKind = keyof typeof OPTIONS;
 
 /** A result may be passed as the options of the next call, which uses the fields that it knows. */
 export const RESULT_FIELDS = namesOf<
-  Record<Exclude<FieldsOf<ReadResult | PostResult | Sibling>, 'text' | 'json'>, true>
+  Record<Exclude<FieldsOf<ReadResult | PostResult | Sibling>, 'text' | 'json'> | 'sum', true>
 >()(
   'kind',
   'context',
@@ -292,6 +306,7 @@ export const RESULT_FIELDS = namesOf<
   'type',
   'operation',
   'tooLarge',
+  'sum',
 );
 
 /** Each call on keys accepts those of the others, since programs pass the same options to reads and writes. */

@@ -224,7 +224,7 @@ export type SentOptions = PutOptions &
   Partial<Omit<WriteId, 'idempotencyKey'>>;
 
 /** Errors: {@link ClientError} `bad-header` for values that no header can carry. */
-function writeHeaders(options: PutOptions): Readonly<Record<string, string>> {
+export function writeHeaders(options: PutOptions): Readonly<Record<string, string>> {
   const { idempotencyKey, contentType, meta } = options;
   const { context, ifMatch, ifNoneMatch } = sentConditions(options);
   const texts = definedEntries({ context, ifMatch, ifNoneMatch, idempotencyKey, contentType });

@@ -14,7 +14,11 @@ function reusable() {
   const fields = { tags: { add: members } };
   const [bytes, query, changes] = [Buffer.from('a'), new URLSearchParams('a=1'), { ttl: '1h' }];
   const blobItem = { op: 'put' as const, key: 'k', value: new Blob(['v']), meta, expires, contentType: 'text/a' };
+  const [operation, named, keys] = [{ increment: 1 }, { idempotencyKey: 'a' }, [{ bucket: 'b', key: 'a' }]];
   const change = (): void => {
+    operation.increment = 2;
+    named.idempotencyKey = 'b';
+    keys.push({ bucket: 'b', key: 'b' });
     meta.owner = 'bob';
     expires.setTime(0);
     read.r = expiry.w = write.w = range.r = 2;
@@ -25,7 +29,23 @@ function reusable() {
     changes.ttl = '2h';
     blobItem.contentType = 'text/b';
   };
-  return { read, expiry, write, range, members, fields, bytes, query, changes, blobItem, change };
+  return {
+    read,
+    expiry,
+    write,
+    range,
+    members,
+    fields,
+    bytes,
+    query,
+    changes,
+    blobItem,
+    meta,
+    operation,
+    named,
+    keys,
+    change,
+  };
 }
 
 type Call = (client: QuorateClient, given: ReturnType<typeof reusable>) => Promise<unknown> | AsyncGenerator<unknown>;
@@ -56,6 +76,17 @@ const CALLS: Readonly<Record<string, Call>> = {
       ],
       read,
     ),
+  transact: (client, { bytes, fields, meta, blobItem, operation, named }) =>
+    client.transact(
+      [
+        { bucket: 'b', op: 'put', key: 'p', value: bytes, meta },
+        { bucket: 'b', op: 'merge', key: 'm', patch: fields },
+        { bucket: 'b', op: 'update', key: 'c', type: 'counter', operation },
+        Object.assign(blobItem, { bucket: 'b' }),
+      ],
+      named,
+    ),
+  getTogether: (client, { keys }) => client.getTogether(keys),
   list: (client, { range }) => client.list('b', range),
   keys: (client, { range }) => client.keys('b', range),
   entries: (client, { range }) => client.entries('b', range),
@@ -87,7 +118,9 @@ async function requestsOf(options: ClientOptions, call: (client: QuorateClient) 
   await ('next' in result ? result.next() : result).catch(() => {});
   const texts = server.requests
     .filter(({ target }) => target.startsWith('/v1/') && !target.startsWith('/v1/cluster'))
-    .map(({ target, headers, body }) => [target, headers['quorate-meta-owner'], body].join(' '));
+    .map(({ target, headers, body }) =>
+      [target, headers['quorate-meta-owner'], headers['idempotency-key'], body].join(' '),
+    );
   return [...new Set(texts.map((text) => text.replace(UUID, '').replace(/timeout=\w+/, '')))];
 }
 

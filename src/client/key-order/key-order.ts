@@ -28,7 +28,7 @@ export class KeyOrder {
     private readonly batcher: CallBatcher,
   ) {}
 
-  /** `keys` must be distinct. The call lines up for all of them in one step, so no two calls wait for each other. */
+  /** The call lines up for all keys in one step, so no two calls wait for each other. */
   run<Options extends WaitOptions, Result>(
     bucket: string,
     keys: readonly string[],
@@ -36,9 +36,25 @@ export class KeyOrder {
     options: Options,
     call: OrderedCall<Options, Result>,
   ): Promise<Result> {
+    if (!this.isEnabled) return call(options, doNothing);
+    return this.runAcross(
+      keys.map((key) => ({ bucket, key })),
+      kind,
+      options,
+      call,
+    );
+  }
+
+  /** As {@link run}, for keys of any buckets. */
+  runAcross<Options extends WaitOptions, Result>(
+    keys: readonly { readonly bucket: string; readonly key: string }[],
+    kind: TurnKind,
+    options: Options,
+    call: OrderedCall<Options, Result>,
+  ): Promise<Result> {
     if (!this.isEnabled || keys.length === 0) return call(options, doNothing);
     const turn = new Turn(this.lines, kind, (leave) => ({ result: call(options, leave) }));
-    turn.lineUp(bucket, keys, options, this.deadlineMs);
+    turn.lineUp([...new Set(keys.map(({ bucket, key }) => lineIdOf(bucket, key)))], options, this.deadlineMs);
     return turn.result;
   }
 
@@ -52,12 +68,13 @@ export class KeyOrder {
     };
     const kind = call.item.op === 'get' ? 'read' : 'exclusive';
     const turn = new Turn(this.lines, kind, start, (batch) => batcher.accepts(batch, call));
-    turn.lineUp(call.bucket, [call.item.key], call.options, this.deadlineMs);
+    turn.lineUp([lineIdOf(call.bucket, call.item.key)], call.options, this.deadlineMs);
     return turn.result;
   }
 }
 
 const doNothing = (): void => {};
+const lineIdOf = (bucket: string, key: string): string => `${bucket}/${key}`;
 
 type Start<Result> = (leave: () => void, batch?: Batch) => { readonly result: Promise<Result>; readonly batch?: Batch };
 
@@ -85,10 +102,9 @@ class Turn<Result> implements LinedCall {
     });
   }
 
-  lineUp(bucket: string, keys: readonly string[], { timeoutMs, signal }: WaitOptions, deadlineMs: number): void {
-    this.missing = keys.length;
-    this.places = keys.map((key) => {
-      const id = `${bucket}/${key}`;
+  lineUp(ids: readonly string[], { timeoutMs, signal }: WaitOptions, deadlineMs: number): void {
+    this.missing = ids.length;
+    this.places = ids.map((id) => {
       const line = memoized(this.lines, id, () => new KeyLine(id));
       return { line, place: line.enter(this) };
     });

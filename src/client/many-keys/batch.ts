@@ -131,11 +131,11 @@ const CALL_OF = {
 } as const satisfies Record<BatchItem['op'], string>;
 const OPS = Object.keys(CALL_OF);
 
-/** Errors: {@link ClientError} `bad-parameter` if it is not a list of items, or a field is unknown. */
-export function checkItems(items: readonly BatchItem[]): void {
+/** `more`: further fields. Errors: {@link ClientError} `bad-parameter` if it is not a list of items, or a field is unknown. */
+export function checkItems(items: readonly BatchItem[], more?: readonly string[]): void {
   if (!Array.isArray(items)) throw badOption(`expected a list of items, not ${typeof items}`);
   for (const item of items as readonly (BatchItem & KeepTtlOption)[]) {
-    rejectUnknown(item, ITEM_FIELDS, RESULT_FIELDS);
+    rejectUnknown(item, more ? [...more, ...ITEM_FIELDS] : ITEM_FIELDS, RESULT_FIELDS);
     if (!OPS.includes(item.op)) throw badOption(`op: expected ${OPS.join(', ')}, not ${String(item.op)}`);
     if (item.keepTtl && item.op !== 'update') throw badOption('keepTtl: expected it only with an increment');
     checkConditions(item, CALL_OF[item.op]);
@@ -203,7 +203,7 @@ function writeFields(options: VersionOptions) {
 }
 
 /** As MessagePack, unless that would change an operation. The command line passes exact numbers in its operations. */
-export function encodeBatch(items: readonly SentItem[]): {
+export function encodeBatch(items: readonly Omit<SentItem, 'op'>[]): {
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Uint8Array;
 } {
@@ -234,7 +234,7 @@ export function batchResults(
   bucket: string,
   items: readonly SentItem[],
 ): readonly BatchResult[] {
-  const results = resultFields(response, items);
+  const results = resultFields(response, items.length);
   const facts = factsOf(response);
   return items.map(({ op, key }, index) => resultOf(op, fieldsOf(results[index]), facts, response, `${bucket}/${key}`));
 }
@@ -245,7 +245,7 @@ export function sharedResults(
   bucket: string,
   items: readonly SentItem[],
 ): readonly (BatchResult | undefined)[] {
-  const results = resultFields(response, items);
+  const results = resultFields(response, items.length);
   const { bucketTtl, ...common } = factsOf(response);
   return items.map(({ op, key }, index) => {
     const fields = fieldsOf(results[index]);
@@ -259,13 +259,13 @@ export function sharedResults(
 const hasExpiry = ({ expires, siblings }: Fields): boolean =>
   expires !== undefined || (Array.isArray(siblings) && siblings.map(fieldsOf).some(hasExpiry));
 
-function resultFields(response: NodeResponse, items: readonly SentItem[]): readonly unknown[] {
+export function resultFields(response: NodeResponse, count: number): readonly unknown[] {
   const results = fieldsOf(decodedBody(response)).items;
-  if (Array.isArray(results) && results.length === items.length) return results;
+  if (Array.isArray(results) && results.length === count) return results;
   throw badResponse(response, 'not exactly one result for each item');
 }
 
-function resultOf(
+export function resultOf(
   op: SentItem['op'],
   fields: Fields,
   facts: WriteResult['facts'],

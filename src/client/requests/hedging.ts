@@ -20,7 +20,7 @@ import { systemClock } from '../../platform/system/system-clock.ts';
  * Requests that two nodes may both execute, in either order. No write is among them: a duplicate can restore an element
  * or a field, add a sibling, create a key after its call has returned 412, or make a counter larger for good.
  */
-export type HedgedRequest = 'read' | 'batch-read' | 'listing';
+export type HedgedRequest = 'read' | 'batch-read' | 'transaction-read' | 'listing';
 export type WaitKind = HedgedRequest | 'handshake';
 
 /** Scheduling and garbage collection often delay a healthy node by less than this. */

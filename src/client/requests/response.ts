@@ -74,13 +74,14 @@ export function describedProblem(fields: Fields, response: NodeResponse, status 
   return new ClientError(problem);
 }
 
-function detailsIn(fields: Fields): Pick<ProblemFields, 'failed' | 'pending' | 'present' | 'operation'> {
-  const { failed, pending, present, operation } = fields;
+function detailsIn(fields: Fields): Pick<ProblemFields, 'failed' | 'pending' | 'present' | 'operation' | 'item'> {
+  const { failed, pending, present, operation, item } = fields;
   const { value } = fieldsOf(present);
   return definedFields({
     pending: Array.isArray(pending) ? pending.map(String) : undefined,
     failed: Array.isArray(failed) ? failed.map(failureOf) : undefined,
     operation: typeof operation === 'number' ? operation : undefined,
+    item: typeof item === 'number' ? item : undefined,
     present: typeof value === 'string' ? { value } : undefined,
   });
 }
