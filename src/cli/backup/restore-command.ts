@@ -17,6 +17,7 @@ import { readableCount } from '../progress.ts';
 import { print, say } from '../terminal.ts';
 import { missingPartitions } from './missing-partitions.ts';
 import { restoredTokensNotice } from './restored-tokens.ts';
+import { warnOfSplitTransactions } from './split-transactions.ts';
 import { withBackups } from './with-backups.ts';
 
 export interface RestoreOptions {
@@ -136,6 +137,7 @@ async function restoreCluster(
   if (missing !== undefined) say(`${missing}: writes that only other nodes had are lost`);
   for (const { identity, metadata } of backups)
     for (const gap of metadata.gaps) say(`the backup of ${identity.node}: ${gap}`);
+  warnOfSplitTransactions(backups);
   for (const node of outdated)
     say(`the backup of ${node} may bring back keys of deleted buckets: check \`quorate buckets\` after the start`);
   const lines = backups.map((backup, i) => describe(backup, folders[i] ?? ''));

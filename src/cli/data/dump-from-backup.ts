@@ -19,6 +19,7 @@ import { isoDate } from '../../platform/encoding/date-text.ts';
 import { loadHashes } from '../../platform/system/hash.ts';
 import type { SiblingView } from '../../replication/coordinator/api.ts';
 import { missingPartitions } from '../backup/missing-partitions.ts';
+import { warnOfSplitTransactions } from '../backup/split-transactions.ts';
 import { withBackups } from '../backup/with-backups.ts';
 import { EXIT } from '../exit-codes.ts';
 import type { GivenTime } from '../follow/time-option.ts';
@@ -51,6 +52,7 @@ export async function withBackupSource<T>(
     const hasMajorities = backups.some(({ isMoment }) => isMoment) || coverageOf(backups).hasMajorities;
     if (!hasMajorities)
       say(`${folder} has only ${backups.map(({ identity }) => identity.node).join(', ')}: ${MINORITY}`);
+    warnOfSplitTransactions(backups, bucket);
     return work(new BackupSource(new BackedUpKeys(backups), hasMajorities, bucket, prefix));
   });
 }

@@ -2,13 +2,25 @@ import sortedBtree from 'sorted-btree';
 import { type Container, encodeContainer } from '../../core/causality/container.ts';
 import type { Dot } from '../../core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, hasDot, union } from '../../core/causality/dot-set.ts';
+import type { Sibling, Siblings } from '../../core/causality/sibling-list.ts';
 import { lwwUntil } from '../../core/cluster/bucket-properties.ts';
 import type { ClusterState } from '../../core/cluster/cluster-state.ts';
-import { compareKeys, keyOf, type ObjectKey, type Partition, partition as partitionAt } from '../../core/ids.ts';
+import {
+  bucketOf,
+  compareKeys,
+  keyOf,
+  type ObjectKey,
+  objectKey,
+  type Partition,
+  partition as partitionAt,
+} from '../../core/ids.ts';
 import { type KeyRange, keyAfter } from '../../core/key-range.ts';
 import { isPaged } from '../../core/pages/head.ts';
 import { pageKeyOf } from '../../core/pages/page-keys.ts';
+import { acceptedIn } from '../../core/reduction/linearizable.ts';
 import { visible } from '../../core/reduction/reduction.ts';
+import { RECORDS_BUCKET } from '../../core/ring/record-keys.ts';
+import { asIfApplied, hasLock, isCommitted, lockOf, withLock } from '../../core/versions/lock.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import type { SiblingView } from '../../replication/coordinator/api.ts';
 import { viewsOf } from '../../replication/coordinator/visible-siblings.ts';
@@ -95,8 +107,32 @@ export class BackedUpKeys {
     }
   }
 
-  /** The keys of a range within one bucket, in byte order: a k-way merge of all replicas and hints. */
+  /** The keys of a range within one bucket, in byte order. */
   *keysIn(range: KeyRange): Generator<BackedUpKey, void> {
+    for (const { partition, key, merged } of this.mergedIn(range)) {
+      const found = this.shown(partition, key, this.settled(key, merged.siblings));
+      if (found !== undefined) yield found;
+    }
+  }
+
+  /** The version of a transaction's record. Undefined before it is claimed, and once it is purged. */
+  recordOf(name: string): Sibling | undefined {
+    const key = objectKey(RECORDS_BUCKET, name);
+    const [found] = this.mergedIn({ from: key, to: keyAfter(key) });
+    return found && acceptedIn(found.merged.siblings);
+  }
+
+  /** A locked key gets what a restored cluster would make of it: its record decides (rule record-decides). */
+  private settled(key: ObjectKey, siblings: Siblings): Siblings {
+    const locked = siblings.find(hasLock);
+    const lock = lockOf(locked);
+    if (locked === undefined || lock === undefined) return siblings;
+    const isApplied = isCommitted(lockOf(this.recordOf(lock.record)), { bucket: bucketOf(key), key: keyOf(key) }, lock);
+    return [isApplied ? asIfApplied(locked) : withLock(locked, undefined)];
+  }
+
+  /** A k-way merge of all replicas and hints. */
+  private *mergedIn(range: KeyRange): Generator<{ partition: Partition; key: ObjectKey; merged: Container }, void> {
     const next = new sortedBtree.default<ObjectKey, Position[]>(undefined, compareKeys);
     /** The replicas of a partition mostly have the same next key, which then takes only one search. */
     let latest: { readonly stored: Uint8Array; readonly positions: Position[] } | undefined;
@@ -120,8 +156,7 @@ export class BackedUpKeys {
       next.delete(key);
       const { partition, copies } = copiesAt(positions, replicas);
       const merged = mergeCopies(this.state, key, copies, clocks[partition] ?? EMPTY_DOTS, this.votes[partition]);
-      const found = this.shown(partition, key, merged);
-      if (found !== undefined) yield found;
+      yield { partition, key, merged };
       for (const { cursor } of positions) advance(cursor);
     }
   }
@@ -146,8 +181,8 @@ export class BackedUpKeys {
     }
   }
 
-  private shown(partition: Partition, key: ObjectKey, merged: Container): BackedUpKey | undefined {
-    const siblings = viewsOf(visible(merged.siblings, lwwUntil(this.state, key), this.takenMs));
+  private shown(partition: Partition, key: ObjectKey, stored: Siblings): BackedUpKey | undefined {
+    const siblings = viewsOf(visible(stored, lwwUntil(this.state, key), this.takenMs));
     const [first] = siblings;
     return (
       first && {

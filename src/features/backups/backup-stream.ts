@@ -11,6 +11,7 @@
 
 import { z } from 'zod';
 import { DecodeError } from '../../core/bytes.ts';
+import type { Timestamp } from '../../core/causality/timestamp.ts';
 import type { CopyEpochs } from '../../core/cluster/bucket-deletion.ts';
 import type { ClusterState } from '../../core/cluster/cluster-state.ts';
 import { epoch, type Partition, partition } from '../../core/ids.ts';
@@ -103,6 +104,8 @@ export interface BackupMetadata {
   readonly gaps: readonly string[];
   /** The partitions that the node owned, but was still fetching. Releases before 0.14.0 list none. */
   readonly catchingUp: readonly Partition[];
+  /** Set if the copy has exactly the node's changes up to this timestamp (rule backups-are-cuts). */
+  readonly cut?: Timestamp | undefined;
 }
 
 /** Totals that are known once all records have been read back. */
@@ -124,6 +127,11 @@ const packedMetadata = z.object({
     .optional(),
   gaps: z.array(z.string()),
   catchingUp: z.array(z.int().min(0).transform(partition)).default([]),
+  cut: z
+    .int()
+    .min(0)
+    .transform((cut) => cut as Timestamp)
+    .optional(),
   objects: z.int().min(0).default(0),
   highestGrant: z.int().min(0).default(0),
 });

@@ -20,7 +20,7 @@ export async function foldChanges(
   const cursor = new ChainCursor(chain, copy.checksum32);
   try {
     const node = await cursor.advance(ReplayLayer.into(copy), { kind: 'cut', timestamp }, step);
-    const metadata = { ...backupMetadataOf(node.metadata, takenMs), gaps: copy.metadata.gaps };
+    const metadata = { ...backupMetadataOf(node.metadata, takenMs), gaps: copy.metadata.gaps, cut: timestamp };
     const folded = BackupReader.ofTable(copy.state, copy.checksum32);
     const unchanged = copy.marks.filter(({ key }) => folded.meta(key) === undefined);
     const atCut = [foundersRecord(metadata.state.members), CatchUp.ofBackup(metadata.copiedIn)];

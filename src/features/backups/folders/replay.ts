@@ -3,7 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ClusterAccess, withoutRevoked } from '../../../core/cluster/access.ts';
 import { invariant } from '../../../core/invariant.ts';
-import type { KeyRange } from '../../../core/key-range.ts';
+import { type KeyRange, keyRange } from '../../../core/key-range.ts';
+import { RECORDS_BUCKET } from '../../../core/ring/record-keys.ts';
 import type { Checksum32 } from '../../../storage/devices.ts';
 import { storedIdentity } from '../../../storage/folder-format/identity.ts';
 import { StateFileReader } from '../../../storage/state/pages/state-file-reader.ts';
@@ -37,13 +38,16 @@ export type TrackReplay = (node: string, bytes: number) => Step;
 export class Replay {
   private readonly chains = new Map<string, ChainReplay>();
   private readonly latestAccess: ClusterAccess | undefined;
+  private readonly ranges: readonly KeyRange[] | undefined;
 
   /** With `ranges`, the backups are right only for their keys. */
   constructor(
     private readonly moments: Moments,
     private readonly checksum32: Checksum32,
-    private readonly ranges?: readonly KeyRange[],
+    ranges?: readonly KeyRange[],
   ) {
+    // The records of transactions decide what their locked keys have.
+    this.ranges = ranges && [...ranges, keyRange(RECORDS_BUCKET, {})];
     const indexOf = ({ summary }: Moments['chains'][number]): number => summary.outline?.appliedIndex ?? -1;
     const latest = moments.chains.toSorted((a, b) => indexOf(a) - indexOf(b)).at(-1);
     this.latestAccess = latest?.summary.metadata?.state.access;
@@ -54,6 +58,7 @@ export class Replay {
     const { moments, checksum32, latestAccess } = this;
     const { atMs, copies: covering } = moments.require(wantedMs);
     const { end, copies } = await cutAt(atMs, covering, checksum32);
+    const cut = end.kind === 'cut' ? end.timestamp : undefined;
     const backups: ReadableBackup[] = [];
     let errorMs = 0;
     for (const copy of copies) {
@@ -66,7 +71,7 @@ export class Replay {
         access: withoutRevoked(access, latestAccess ?? access),
         follower: moments.description.follower,
       };
-      const metadata = { ...backupMetadataOf({ ...node.metadata, state }, atMs), objects: 0, highestGrant: 0 };
+      const metadata = { ...backupMetadataOf({ ...node.metadata, state }, atMs), cut, objects: 0, highestGrant: 0 };
       const identity = storedIdentity(chain.source) ?? chain.base.identity;
       backups.push({ identity, metadata, source: chain.source, isMoment: true });
     }
