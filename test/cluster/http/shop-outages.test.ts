@@ -2,7 +2,7 @@
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import { QuorateClient } from '../../../src/quorate.ts';
 import { startCluster, type TestCluster } from '../../../src/testing/start-cluster.ts';
-import { modellingRecipe } from '../support/modelling-recipe.ts';
+import { manualRecipe } from '../support/manual-recipe.ts';
 
 let cluster: TestCluster;
 
@@ -15,7 +15,7 @@ afterAll(() => cluster.stop());
 const clientOf = (...ids: string[]) => new QuorateClient(cluster.urls.filter((_, i) => ids.includes(`n${i + 1}`)));
 
 it('a cart takes writes on both sides of a cut, and merges them', async () => {
-  const [alone, majority] = [clientOf('n1'), clientOf('n2', 'n3')].map((one) => modellingRecipe('quantities', one));
+  const [alone, majority] = [clientOf('n1'), clientOf('n2', 'n3')].map((one) => manualRecipe('quantities', one));
   for (const item of ['tea', 'milk', 'jam']) await alone.add('ada', item, 2);
   const everywhere = () => cluster.client.map('baskets', 'ada').get({ r: 'all' });
   await everywhere();
