@@ -57,6 +57,7 @@ import { batchesOf } from './workloads/sending.ts';
 import { settingsWorkloads } from './workloads/settings/workloads.ts';
 import { endCollections } from './workloads/space/end-collections.ts';
 import { SpecialBuckets } from './workloads/special-buckets.ts';
+import { TransactingClients } from './workloads/transactions/transacting-clients.ts';
 import type { Workload } from './workloads/workload.ts';
 import { Faults } from './world/faults.ts';
 import { GONE_MS } from './world/guests.ts';
@@ -204,6 +205,7 @@ export class Simulation {
       this.buckets,
       this.dataTypes,
       this.linearizable,
+      new TransactingClients(this),
       this.collections,
       this.racing,
       this.retrying,

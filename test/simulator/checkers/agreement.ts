@@ -22,8 +22,10 @@ import {
 } from '../linearizability/model.ts';
 import { patchedDocument } from '../linearizability/patched-document.ts';
 import { simplified } from '../linearizability/simplified-history.ts';
+import { transactedKeys } from '../linearizability/transacted-keys.ts';
 import type { Simulation } from '../simulation.ts';
 import type { RegisterCall } from '../workloads/clients.ts';
+import { TransactingClients } from '../workloads/transactions/transacting-clients.ts';
 import type { Machine } from '../world/machine.ts';
 
 /** Changes of a bucket's properties and fresh reads of them are linearizable, whoever leads and whatever is lost. */
@@ -80,11 +82,13 @@ function operationOf({
 
 type Asked = Operation<RegisterInput, RegisterOutput>;
 
-/** Reads and writes of each key in a bucket that refuses conflicts are linearizable. */
+/** Reads and writes of each key in a bucket that refuses conflicts are linearizable, and transactions strictly serializable. */
 export function checkLinearizableKeys(simulation: Simulation): void {
   const { linearizable, tally } = simulation;
   checkEachKey(simulation, boundedCounter, linearizable.counters.history);
   checkEachKey(simulation, patchedDocument, linearizable.documents.history);
+  for (const workload of simulation.workloads)
+    if (workload instanceof TransactingClients) checkEachKey(simulation, transactedKeys, workload.history);
   for (const history of linearizable.histories) {
     tally.judged('agreement', history.length);
     const problem = problemOfKey(history);

@@ -9,6 +9,7 @@ import { withDeletions } from '../workloads/settings/deletion-plan.ts';
 import { withChangesDuringAbsences, withPropertyChanges } from '../workloads/settings/property-plan.ts';
 import { withSessions, withSessionsAcrossAbsences } from '../workloads/settings/session-plan.ts';
 import { drawBucketOperations } from '../workloads/special-buckets.ts';
+import { withTransactions } from '../workloads/transactions/transaction-plan.ts';
 import { drawTypedOperations } from '../workloads/typed-operations.ts';
 import { roll } from '../world/chance.ts';
 import { withChains } from './chain-plan.ts';
@@ -49,6 +50,7 @@ const WORKLOADS: Additions = {
     increments: drawIncrements(plan),
   }),
   patches: (plan) => ({ ...plan, documentCalls: drawDocumentCalls(plan) }),
+  transactions: withTransactions,
   churn: (plan) => ({ ...plan, shape: withSteadyClocks(plan.shape), waves: drawWaves(plan) }),
 };
 

@@ -16,6 +16,7 @@ import type { DeletionOperation } from '../workloads/settings/deletion-plan.ts';
 import type { PropertyOperation } from '../workloads/settings/property-plan.ts';
 import type { SessionOperation } from '../workloads/settings/session-plan.ts';
 import type { BucketOperation } from '../workloads/special-buckets.ts';
+import type { TransactionCall } from '../workloads/transactions/transaction-plan.ts';
 import type { TypedOperation } from '../workloads/typed-operations.ts';
 import type { NetworkWeather } from '../world/simulated-network.ts';
 import type { BadSpell } from './bad-node-plan.ts';
@@ -52,6 +53,8 @@ export interface Plan {
   readonly increments?: readonly Increment[];
   /** Of JSON documents in the same bucket. */
   readonly documentCalls?: readonly DocumentCall[];
+  /** Transactions, and other requests for their keys. Left out: none. */
+  readonly transactionCalls?: readonly TransactionCall[];
   /** Requests for large Redis collections. Left out: none. */
   readonly collectionOperations?: readonly CollectionOperation[];
   /** The `quotaBytes` of their bucket. */

@@ -20,6 +20,7 @@ const WORKLOADS = {
   crdts: 0.25,
   linearizable: 0.4,
   patches: 0.2,
+  transactions: 0.2,
   redis: 0.2,
   /** Long chains of writes that pass on their contexts, and whose coordinator is lost. */
   chains: 0.06,

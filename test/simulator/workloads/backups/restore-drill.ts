@@ -4,6 +4,7 @@ import type { ClusterState } from '../../../../src/core/cluster/cluster-state.ts
 import { bucketOf, keyOf, type ObjectKey } from '../../../../src/core/ids.ts';
 import { isPageKey } from '../../../../src/core/pages/page-keys.ts';
 import { lastTimestamp } from '../../../../src/core/reduction/reduction.ts';
+import { isRecordKey } from '../../../../src/core/ring/record-keys.ts';
 import { hasCrdtEntries } from '../../../../src/core/versions/encoded-version.ts';
 import { mergeBackups } from '../../../../src/features/backups/merged-backups.ts';
 import { type RestoredCluster, restoredCluster } from '../../../../src/features/backups/restored-cluster.ts';
@@ -13,6 +14,7 @@ import { get, put, remove, valuesOf } from '../../../support/requests.ts';
 import { seededRandom } from '../../../support/rpc-ports.ts';
 import { undelivered } from '../../checkers/at-rest.ts';
 import { checkCounts } from '../../checkers/counts.ts';
+import { dueLock } from '../../checkers/locks.ts';
 import { remains } from '../../checkers/remains.ts';
 import { idOf } from '../../planning/cluster-shape.ts';
 import type { Plan } from '../../planning/plan.ts';
@@ -68,7 +70,9 @@ export class RestoreDrill {
     const cluster = await this.restore();
     const { writes, lastState } = set;
     const data = new RestoredData({ original, restored, cluster, backups, writes, lastState, laterWrites });
-    await this.eventually(() => this.unready() ?? undelivered(restored)[0] ?? data.divergence() ?? remains(restored));
+    await this.eventually(
+      () => this.unready() ?? undelivered(restored)[0] ?? dueLock(restored) ?? data.divergence() ?? remains(restored),
+    );
     if (restored.violations.length === 0) data.check();
     await this.eventually(() => restored.found(this.failedProbe()));
     if (restored.violations.length === 0) checkCounts(restored);
@@ -122,7 +126,8 @@ export class RestoreDrill {
 
   /** Replaces the key of each bucket that was written last. */
   private async failedProbe(): Promise<string | undefined> {
-    const last = new Map(this.set.writes.filter(({ key }) => !isPageKey(key)).map((one) => [bucketOf(one.key), one]));
+    const ofClients = this.set.writes.filter(({ key }) => !isPageKey(key) && !isRecordKey(key));
+    const last = new Map(ofClients.map((one) => [bucketOf(one.key), one]));
     const failures = [...last.values()].map(({ key, added }, index) =>
       this.probe(key, hasCrdtEntries(added), index).catch((error: unknown) => `${key}: ${messageOf(error)}`),
     );
