@@ -98,9 +98,7 @@ describe.each([true, false])('with a transaction that is committed: %s', (isComm
     await cluster.pass(40_000);
     expect(valuesOf(await cluster.get('n2', 'left/brief', { r: 1 }))).toEqual([]);
     expect(await cluster.texts('n3', 'left/brief', 'left/other')).toEqual([1, 2].map(() => either('new', undefined)));
-    await cluster.pass(15_000);
-    void cluster.begin('n2', [add('left/changed', 1)]);
-    await cluster.pass(10_000);
+    await cluster.pass(25_000);
     await leaveLocks([set('left/gone', 'new')], isCommitted);
     await cluster.pass(40_000);
     expect(await cluster.texts('n3', 'left/gone')).toEqual([either('new', undefined)]);

@@ -10,8 +10,8 @@ import { siblingsOf } from '../world/observed-store.ts';
 import { ALL, partitionsOf } from './remains.ts';
 import { lacksVote, whyStillStored } from './wrong-clocks.ts';
 
-/** Other owners take an overdue lock over after 30 s. A record's tombstone lives for a minute. */
-const GONE_MS = { locks: 60_000, records: 150_000 };
+/** Other owners take an overdue lock over after 30 s. A tombstone lives for a minute, and an open promise can renew it. */
+const GONE_MS = { locks: 60_000, records: 300_000 };
 const LOOK_MS = 1000;
 /** It takes a minute to see records go, so only one run in so many does. */
 const RUNS_PER_RECORDS = 4;

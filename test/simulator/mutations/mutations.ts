@@ -33,6 +33,7 @@ import { REQUEST_MUTATIONS } from './request-mutations.ts';
 import { RETIREMENT_MUTATIONS } from './retirement-mutations.ts';
 import { SETTINGS_MUTATIONS } from './settings-mutations.ts';
 import { STORAGE_MUTATIONS } from './storage-mutations.ts';
+import { TRANSACTION_MUTATIONS } from './transaction-mutations.ts';
 import { VERSION_MUTATIONS } from './version-mutations.ts';
 import { WRITE_QUORUM_MUTATIONS } from './write-quorum-mutations.ts';
 
@@ -57,6 +58,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...RAFT_MUTATIONS,
   ...PAXOS_MUTATIONS,
   ...PATCH_MUTATIONS,
+  ...TRANSACTION_MUTATIONS,
   ...REPLY_MUTATIONS,
   ...PAGE_MUTATIONS,
   ...REDIS_MUTATIONS,

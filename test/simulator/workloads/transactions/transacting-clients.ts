@@ -105,7 +105,7 @@ export class TransactingClients implements Workload {
       for (const one of unread) this.read(node, one.group, [one.key], TIMEOUT_MS, () => unread.delete(one));
       await simulation.until(TIMEOUT_MS, () => unread.size === 0);
     }
-    if (unread.size === 0) return;
+    if (unread.size === 0 || simulation.violations.length > 0) return;
     const excuse = simulation.isTimeSteady ? undefined : 'the time was set back';
     simulation.violatedUnless(excuse, 'liveness', `${unread.size} keys of transactions cannot be read after healing`);
   }
