@@ -37,6 +37,7 @@ export const ROUTES: Readonly<Record<string, Coverage>> = {
   replaceCollection: PIECE,
   addToCollection: PIECE,
   runBatch: 'writes went as a batch',
+  runTransaction: 'a transaction was committed',
   resumeChanges: 'feature: feeds',
   putBucket: 'committed: bucket',
   changeBucket: 'committed: bucket merged',
