@@ -28,6 +28,7 @@ import { type EtcdReport, etcdReport } from './report.ts';
 import type { Subject } from './subject.ts';
 import { etcdSummary } from './text.ts';
 import { VALUE_BYTES } from './traffic.ts';
+import { measureTransactions } from './transactions.ts';
 
 interface EtcdOptions extends RunnerOptions {
   readonly etcd: string;
@@ -67,7 +68,7 @@ async function compare(options: EtcdOptions): Promise<void> {
     const { calm, freezes } = await measureFreezes(runner, [own, etcd]);
     // These come last, because etcd keeps every version that they write.
     const clients = etcd3 === undefined ? [] : await measureNodeClients(runner, own, etcd, etcd3);
-    rates.push(await measureBulk(runner, [own, etcd]));
+    rates.push(...(await measureTransactions(runner, [own, etcd])), await measureBulk(runner, [own, etcd]));
     const greedy = await measureGreedy(runner, [own, etcd]);
     const found = { etcdVersion: etcd.info.version, rates, clients, calm, freezes, greedy };
     return etcdReport.parse({ ...origin, ...method, ...found });
@@ -76,10 +77,10 @@ async function compare(options: EtcdOptions): Promise<void> {
   process.stdout.write(`${machineText(report.machine)}\n\n${etcdSummary(report)}`);
 }
 
-/** A round has 9 measurements of rates, 2 of healthy clusters, 2 beside a greedy client, 4 freezes, and their lead-ins. */
+/** A round has 15 measurements of rates, 2 of healthy clusters, 2 beside a greedy client, 4 freezes, and their lead-ins. */
 function takesS({ seconds, repetitions, warmup, warmupRequests = 0, clients }: EtcdOptions): number {
-  const measurements = clients ? 17 : 13;
-  const warmupS = warmup === undefined ? warmupRequests / 600 : measurements * warmup;
+  const measurements = clients ? 23 : 19;
+  const warmupS = warmup === undefined ? warmupRequests / 350 : measurements * warmup;
   return 30 + warmupS + repetitions * (measurements * seconds + 4 * freezeS(seconds) + 30);
 }
 

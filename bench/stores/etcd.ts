@@ -11,6 +11,7 @@ import {
   type Session,
   type SessionOptions,
   type Store,
+  TIMEOUT,
   type Value,
 } from './store.ts';
 
@@ -18,8 +19,12 @@ const KV = { range: '/etcdserverpb.KV/Range', put: '/etcdserverpb.KV/Put', txn: 
 const RANGE = { key: 1, rangeEnd: 2, limit: 3 };
 const RANGE_RESPONSE = { kvs: 2 };
 const PUT = { key: 1, value: 2 };
-const TXN = { success: 2 };
-const TXN_RESPONSE = { responses: 3 };
+const KEY_VALUE = { modRevision: 3, value: 5 };
+const TXN = { compare: 1, success: 2, failure: 3 };
+const TXN_RESPONSE = { succeeded: 2, responses: 3 };
+/** Its default `result` is "equal". */
+const COMPARE = { target: 2, key: 3, modRevision: 6 };
+const TARGET_MOD_REVISION = 2;
 /** Both `RequestOp` and `ResponseOp`. */
 const OP = { range: 1, put: 2 };
 
@@ -54,6 +59,47 @@ export function openTransactions(address: string, options: SessionOptions, keysO
     const served = isRead ? results.filter((one) => fieldAt(one, OP.range, RANGE_RESPONSE.kvs)) : results;
     return served.length === operations.length ? undefined : ITEM_FAILED;
   });
+}
+
+/**
+ * Opens a session that moves 1 between the two `accountsOf` an operation's key. etcd cannot add, so this reads both, and
+ * writes them if neither has changed. Otherwise it gets their new values with the refusal, and tries again at once.
+ */
+export function openTransfers(
+  address: string,
+  options: SessionOptions,
+  accountsOf: (key: string) => readonly [from: string, to: string],
+  balanceMin: number,
+) {
+  return openSession(address, options, async (caller, { key }) => {
+    const endMs = performance.now() + options.timeoutMs;
+    const accounts = accountsOf(key);
+    const reads = (branch: number) =>
+      accounts.map((one) => bytesField(branch, bytesField(OP.range, rangeOf(one)))).join('');
+    let response = await caller.call(KV.txn, reads(TXN.success));
+    while (typeof response !== 'string' && performance.now() < endMs) {
+      const found = fieldsOf(response, TXN_RESPONSE.responses).map(accountIn);
+      if (found.length !== accounts.length || Number(found[0]?.balance) <= balanceMin) return ITEM_FAILED;
+      const writes = found.map(({ balance, revision }, index) =>
+        putIfAt(accounts[index] ?? '', revision, balance + (index === 0 ? -1 : 1)),
+      );
+      response = await caller.call(KV.txn, writes.join('') + reads(TXN.failure));
+      if (typeof response !== 'string' && fieldAt(response, TXN_RESPONSE.succeeded) !== undefined) return undefined;
+    }
+    return typeof response === 'string' ? response : TIMEOUT;
+  });
+}
+
+/** A missing key has the revision 0. */
+function accountIn(result: Buffer) {
+  const field = (number: number) => fieldAt(result, OP.range, RANGE_RESPONSE.kvs, number);
+  return { balance: Number(field(KEY_VALUE.value) ?? 0), revision: field(KEY_VALUE.modRevision) ?? 0 };
+}
+
+function putIfAt(key: string, revision: number | Buffer, balance: number): string {
+  const target = integerField(COMPARE.target, TARGET_MOD_REVISION) + bytesField(COMPARE.key, PREFIX + key);
+  const compare = bytesField(TXN.compare, target + integerField(COMPARE.modRevision, revision));
+  return compare + onSuccess(OP.put, putOf(key, { bytes: Buffer.from(String(balance)) }));
 }
 
 async function openSession(
@@ -91,7 +137,7 @@ export function scanOf({ key, end, limit = 1 }: Operation): string {
   return rangeOf(key) + bytesField(RANGE.rangeEnd, PREFIX + end) + integerField(RANGE.limit, limit);
 }
 
-const putOf = (key: string, { bytes }: Value): string =>
+const putOf = (key: string, { bytes }: Pick<Value, 'bytes'>): string =>
   bytesField(PUT.key, PREFIX + key) + bytesField(PUT.value, bytes.toString('latin1'));
 
 const onSuccess = (op: number, request: string): string => bytesField(TXN.success, bytesField(op, request));

@@ -45,9 +45,9 @@ describe('a scenario', () => {
   it.runIf(hasEtcd)('etcd: has a figure of both stores in every row', { timeout: 300_000 }, async () => {
     const { code, stdout, stderr } = await run(`etcd ${BRIEF} --warmup 1`);
     expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
-    expect(`${stdout}`.match(/^(.* per second|p99 .*?) +\d.*\).* +\d.*\)/gm)).toHaveLength(8);
+    expect(`${stdout}`.match(/^(.* per second|p99 .*?) +\d.*\).* +\d.*\)/gm)).toHaveLength(11);
     const generatorTimes = columnsOf(`${stdout}`)('client µs/op, Quorate / etcd');
-    expect(generatorTimes).toEqual(Array(5).fill(expect.stringMatching(/^\d.* \/ \d/)));
+    expect(generatorTimes).toEqual(Array(8).fill(expect.stringMatching(/^\d.* \/ \d/)));
     expect(`${stdout}`.match(/^(Quorate|etcd).* {2}(none|[\d.]+ %, for .* ms) /gm)).toHaveLength(5);
     // It has no other leader before its election timeout, which is longer than this freeze.
     expect(`${stdout}`).toMatch(/^etcd: the leader +[\d.]+ %, for /m);

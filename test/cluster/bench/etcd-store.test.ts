@@ -9,10 +9,12 @@ import { ownTarget } from '../../../bench/command/target.ts';
 import { openEtcd } from '../../../bench/etcd/etcd-subject.ts';
 import { listingsOf } from '../../../bench/etcd/listings.ts';
 import { keyName } from '../../../bench/load/operations.ts';
+import { configureBucket } from '../../../bench/stores/configure-bucket.ts';
 import { ETCD, openTransactions, scanOf } from '../../../bench/stores/etcd.ts';
 import { connectGrpc } from '../../../bench/stores/grpc.ts';
 import { requestOf } from '../../../bench/stores/http.ts';
 import { fieldAt, fieldsOf } from '../../../bench/stores/protobuf.ts';
+import { quorate } from '../../../bench/stores/quorate.ts';
 import {
   newValue,
   type Operation,
@@ -21,6 +23,8 @@ import {
   type Store,
   wayOf,
 } from '../../../bench/stores/store.ts';
+import { inTransfers } from '../../../bench/stores/transactions.ts';
+import { QuorateClient } from '../../../src/client/quorate-client.ts';
 
 const hasEtcd = spawnSync('etcd', ['--version']).status === 0;
 
@@ -73,6 +77,24 @@ describe.runIf(hasEtcd)('etcd', () => {
       session.close();
       // 3 is INVALID_ARGUMENT.
       expect(failures).toEqual(['grpc-status 3', undefined, 'grpc-status 3', undefined]);
+    }));
+
+  it('and Quorate apply each of many concurrent transfers to one account', () =>
+    withEtcd(async (address, runner) => {
+      const { cluster } = await runner.open(ownTarget({ nodes: 1 }));
+      const client = new QuorateClient(cluster.urls);
+      await configureBucket(client, 'bank', { conflict: 'linearizable' });
+      const pay = async (store: Store, at: string, from: number): Promise<void> => {
+        const session = await inTransfers(store, 8, 'one').open(at, optionsFor(store));
+        for (let i = 0; i < 5; i++) expect(await session.run({ kind: 'update', key: keyName(from) })).toBeUndefined();
+        session.close();
+      };
+      const payers = Array.from({ length: 8 }, (_, i) => i);
+      await Promise.all(payers.flatMap((i) => [pay(ETCD, address, i), pay(quorate(1, 'bank'), cluster.url('n1'), i)]));
+      const scan = { kind: 'scan', key: 'account-', end: 'c', limit: 100 } as const;
+      const balances = [...payers.map(() => '-5'), '40'];
+      expect((await listEtcd(address, scan)).values).toEqual(balances);
+      expect(await listQuorate(quorate(1, 'bank'), cluster.url('n1'), scan)).toEqual(balances);
     }));
 
   it('and Quorate return the same 50 values for a listing, and their range holds no others', () =>
