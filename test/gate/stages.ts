@@ -84,5 +84,6 @@ export const STAGES: readonly Stage[] = [
       faults(`--power-cuts --minutes 0 ${options}`),
     ),
   },
+  { name: 'bank', needs: ['disks'], steps: [faults('--bank --minutes 30')] },
   { name: 'upgrade-under-load', needs: ['history'], steps: [faults('--upgrade --minutes 0')] },
 ];

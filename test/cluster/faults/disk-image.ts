@@ -1,6 +1,7 @@
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, readFileSync, realpathSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, realpathSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { isInOwnNamespaces } from './namespaces.ts';
@@ -10,6 +11,8 @@ export type FileSystem = (typeof FILE_SYSTEMS)[number];
 
 /** The file is sparse. */
 const IMAGE_BYTES = 4 * 2 ** 30;
+const BLOCK_BYTES = 4096;
+const FILLER = 'filler';
 const UNMOUNT_ATTEMPTS_MAX = 100;
 const UNMOUNT_RETRY_MS = 100;
 
@@ -57,6 +60,24 @@ export class DiskImage {
         await wait(UNMOUNT_RETRY_MS);
       }
     }
+  }
+
+  /** Takes all free space, without writing to the image. */
+  fill(): void {
+    this.assertOwnFileSystem();
+    const file = join(this.folder, FILLER);
+    for (let [offset, bytes] = [0, IMAGE_BYTES]; bytes >= BLOCK_BYTES; ) {
+      const { status, error } = spawnSync('fallocate', ['--offset', `${offset}`, '--length', `${bytes}`, file]);
+      if (error !== undefined) throw error;
+      if (status === 0) offset += bytes;
+      else bytes /= 2;
+    }
+  }
+
+  /** Flushes the removal, or a power cut would fill the disk again. */
+  async free(): Promise<void> {
+    rmSync(join(this.folder, FILLER));
+    await run('sync', ['--file-system', this.folder]);
   }
 
   /**

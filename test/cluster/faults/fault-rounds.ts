@@ -15,6 +15,8 @@ export interface Faults {
   readonly totals: ReadonlyMap<string, number>;
   /** Injects one round of faults, and may stop the clients early. All nodes run again when it resolves. */
   round(index: number, stopClients: () => Promise<void>): Promise<void>;
+  /** What nodes may log as an error because of these faults. */
+  readonly expectedError?: RegExp;
   /** For a process that lost its disk, and may therefore log errors and exit: its log up to that moment. */
   logBeforeDiskLoss?(process: Program): string | undefined;
 }
@@ -91,7 +93,8 @@ export class FaultRounds {
       if (!life.isRunning && !wasEnded) surprises.push(`${id} has ended by itself: ${life.stderr.slice(-1000)}`);
       const lines = (earlyLog ?? life.stderr).split('\n');
       const errors = lines.filter((line) => !line.startsWith('{') || /"level":"error"/.test(line));
-      surprises.push(...errors.filter((line) => !EXPECTED_LINE.test(line)).map((line) => `${id} logged ${line}`));
+      const isExpected = (line: string) => EXPECTED_LINE.test(line) || this.faults.expectedError?.test(line);
+      surprises.push(...errors.filter((line) => !isExpected(line)).map((line) => `${id} logged ${line}`));
     }
   }
 }

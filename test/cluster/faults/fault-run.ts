@@ -123,7 +123,8 @@ async function main(): Promise<void> {
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  if (process.argv.includes('--power-cuts')) process.exitCode = await powerCutCommand(process.argv.slice(2));
+  if (process.argv.includes('--power-cuts') || process.argv.includes('--bank'))
+    process.exitCode = await powerCutCommand(process.argv.slice(2));
   else if (process.argv.includes('--long-outage')) process.exitCode = await longOutageCommand(process.argv.slice(2));
   else await main();
 }

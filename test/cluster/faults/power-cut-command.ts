@@ -1,15 +1,18 @@
-/** `npm run faults -- --power-cuts`. docs/inside/correctness.md has the options. */
+/** `npm run faults` with `--power-cuts` or `--bank`. docs/inside/correctness.md has the options. */
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { messageOf } from '../../../src/platform/contracts/errors.ts';
 import { reportCounts } from '../../gate/counts.ts';
+import { runBank } from './bank/bank-run.ts';
 import { FILE_SYSTEMS, type FileSystem } from './disk-image.ts';
 import { sum, summary, totalsOf } from './fault-report.ts';
 import { canCreateNamespaces, isInOwnNamespaces, rerunInOwnNamespaces } from './namespaces.ts';
 import { runControl, runPowerCuts } from './power-cut-run.ts';
 
 const PACKAGES = { xfs: 'xfsprogs', ext4: 'e2fsprogs' } as const;
+
+const BANK_NODES = 5;
 
 const say = (text: string): void => void process.stdout.write(`${text}\n`);
 
@@ -25,7 +28,7 @@ export async function powerCutCommand(args: string[]): Promise<number> {
     return 2;
   }
   if (!isInOwnNamespaces()) return rerunInOwnNamespaces();
-  const { failures, ...counts } = await runAll(options);
+  const { failures, ...counts } = await (options.isBank ? runOneBank(options) : runAll(options));
   reportCounts(counts);
   return failures === 0 ? 0 : 1;
 }
@@ -49,6 +52,7 @@ function parseOptions(args: string[]) {
     args,
     options: {
       'power-cuts': { type: 'boolean' },
+      bank: { type: 'boolean', default: false },
       'file-system': { type: 'string', default: 'xfs' },
       minutes: { type: 'string', default: '5' },
       seed: { type: 'string', default: String(Math.floor(Math.random() * 1e6)) },
@@ -56,14 +60,23 @@ function parseOptions(args: string[]) {
       keep: { type: 'boolean', default: false },
     },
   });
-  const { 'file-system': name, minutes, seed, nodes, keep } = values;
+  const { 'file-system': name, minutes, seed, nodes, keep, bank: isBank } = values;
   const fileSystem = FILE_SYSTEMS.find((known) => known === name);
   if (fileSystem === undefined) throw new Error(`--file-system: expected ${FILE_SYSTEMS.join(' or ')}, got "${name}"`);
   if (!/^\d+(\.\d+)?$/.test(minutes)) throw new Error(`--minutes: expected a number from 0, got "${minutes}"`);
   if (!/^\d{1,9}$/.test(seed)) throw new Error(`--seed: expected a whole number of up to 9 digits, got "${seed}"`);
   if (nodes !== undefined && !/^[13-9]$/.test(nodes)) throw new Error(`--nodes: expected 1, or 3 to 9, got "${nodes}"`);
+  if (isBank && nodes !== undefined) throw new Error(`--nodes: expected none, since the bank has ${BANK_NODES}`);
   const clusterSizes = nodes === undefined ? [1, 3] : [Number(nodes)];
-  return { fileSystem, minutes: Number(minutes), seed: Number(seed), clusterSizes, keep };
+  return { fileSystem, minutes: Number(minutes), seed: Number(seed), clusterSizes, keep, isBank };
+}
+
+async function runOneBank({ fileSystem, minutes, seed, keep }: Options) {
+  const report = await runBank({ fileSystem, nodes: BANK_NODES, seed, faultsMs: minutes * 60_000, keep, say });
+  for (const surprise of new Set(report.surprises)) say(`surprise: ${surprise}`);
+  say(JSON.stringify({ ...report.operations, ...report.faults }, null, 2));
+  say(summary(report));
+  return totalsOf(report);
 }
 
 /** The control's operations and cuts do not count in the totals. */

@@ -1,5 +1,5 @@
 import { Dice } from '../../simulator/world/chance.ts';
-import { RealCluster } from '../support/real-cluster.ts';
+import { type ClusterOptions, RealCluster } from '../support/real-cluster.ts';
 import { DiskImage, type FileSystem } from './disk-image.ts';
 import { type FaultReport, Findings } from './fault-report.ts';
 import { FaultRounds, keepLogs } from './fault-rounds.ts';
@@ -7,6 +7,7 @@ import { LinearizableWorkload } from './linearizable-workload.ts';
 import { EventualWorkload } from './ordinary-workload.ts';
 import { MOMENTS, type Moment, PowerCuts } from './power-cuts.ts';
 
+const TRACED = 'test/cluster/faults/trace-checkpoints.js';
 const LINEARIZABLE_CLIENTS = 4;
 /** A small memtable makes checkpoints frequent. */
 const SETTINGS = 'limits: { valueBytes: 64KiB, objectBytes: 512KiB, memtableBytes: 1MiB }';
@@ -29,7 +30,7 @@ export interface PowerCutOptions {
 /** Runs rounds of power cuts under clients of an eventual and of a linearizable bucket. */
 export function runPowerCuts(options: PowerCutOptions): Promise<FaultReport> {
   const { seed, faultsMs, say } = options;
-  return onDiskImages(options, SETTINGS, async (cluster, disks) => {
+  return onDiskImages(options, { settings: SETTINGS, main: TRACED }, async (cluster, disks) => {
     const findings = new Findings(say);
     const linearizable = await LinearizableWorkload.begin(cluster, seed, findings, LINEARIZABLE_CLIENTS);
     const workloads = [new EventualWorkload(cluster, seed, findings), linearizable];
@@ -45,12 +46,16 @@ export function runPowerCuts(options: PowerCutOptions): Promise<FaultReport> {
  */
 export function runControl(fileSystem: FileSystem, seed: number): Promise<FaultReport> {
   const say = (): void => undefined;
-  return onDiskImages({ fileSystem, nodes: 1, say }, CONTROL_SETTINGS, async (cluster, disks) => {
-    const findings = new Findings(say);
-    const cuts = new PowerCuts(cluster, disks, CONTROL_CUTS, new Dice(seed), findings);
-    const rounds = new FaultRounds(cluster, [new EventualWorkload(cluster, seed, findings)], cuts, findings);
-    return { report: await rounds.run(seed, 0), keep: false };
-  });
+  return onDiskImages(
+    { fileSystem, nodes: 1, say },
+    { settings: CONTROL_SETTINGS, main: TRACED },
+    async (cluster, disks) => {
+      const findings = new Findings(say);
+      const cuts = new PowerCuts(cluster, disks, CONTROL_CUTS, new Dice(seed), findings);
+      const rounds = new FaultRounds(cluster, [new EventualWorkload(cluster, seed, findings)], cuts, findings);
+      return { report: await rounds.run(seed, 0), keep: false };
+    },
+  );
 }
 
 type Run = (
@@ -58,19 +63,19 @@ type Run = (
   disks: ReadonlyMap<string, DiskImage>,
 ) => Promise<{ readonly report: FaultReport; readonly keep: boolean }>;
 
-/** Starts a cluster whose nodes each have a new image as their data folder, and unmounts the images in the end. */
-async function onDiskImages(
+/** Starts the founders of a cluster whose nodes each have a new image as their data folder, and unmounts the images in the end. */
+export async function onDiskImages(
   { fileSystem, nodes, say }: Pick<PowerCutOptions, 'fileSystem' | 'nodes' | 'say'>,
-  settings: string,
+  shape: ClusterOptions,
   run: Run,
 ): Promise<FaultReport> {
-  const cluster = await RealCluster.create({ nodes, settings, main: 'test/cluster/faults/trace-checkpoints.js' });
+  const cluster = await RealCluster.create({ nodes, ...shape });
   const disks = new Map<string, DiskImage>();
   let isKept = true;
   try {
     for (const id of cluster.ids) disks.set(id, await DiskImage.create(cluster.dataFolder(id), fileSystem));
     for (const disk of disks.values()) await disk.mount();
-    await cluster.start();
+    await cluster.start(cluster.ids.slice(0, shape.founders));
     const { report, keep } = await run(cluster, disks);
     isKept = keep;
     return report;

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { clusterSecret } from '../../../src/platform/system/cluster-secret.ts';
 import { freePorts } from '../../../src/testing/free-ports.ts';
 import { ProxiedNetwork } from '../../../src/testing/link-proxy.ts';
+import { compiledUrl } from '../../../src/testing/server-process.ts';
 import { type Finished, Program } from '../../support/child-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { jsonOf, send } from './http-request.ts';
@@ -27,8 +28,11 @@ export interface ClusterOptions {
   readonly settings?: string;
   /** As in cluster.yaml. A request that names no deadline has more time than a busy machine takes for it. */
   readonly timeouts?: Readonly<Record<string, string>>;
-  /** The nodes reach each other through proxies that can be cut: see {@link RealCluster.network}. */
-  readonly isProxied?: boolean;
+  /**
+   * The nodes reach each other through proxies that can be cut: see {@link RealCluster.network}. With `dials`, their
+   * connections are redirected, and their files have the true addresses, which a newcomer and a backup need.
+   */
+  readonly isProxied?: boolean | 'dials';
   /**
    * The nodes share so many addresses of loopback, as if each were a machine, and are all in one zone. Left out: one,
    * and three zones.
@@ -60,6 +64,7 @@ export class RealCluster {
     private readonly founders: number,
     private readonly ports: readonly number[],
     private readonly proxies: ProxiedNetwork | undefined,
+    private readonly redirectsDials: boolean,
     private readonly hosts: number,
     private readonly patienceMs: number,
     private readonly main: string,
@@ -71,7 +76,16 @@ export class RealCluster {
     const ports = await freePorts(nodes * 2);
     const rpcPort = (id: string): number => ports[2 * ids.indexOf(id) + 1] ?? 0;
     const proxies = isProxied ? await ProxiedNetwork.between(ids, rpcPort) : undefined;
-    const cluster = new RealCluster(ids, founders, ports, proxies, hosts, patienceMs, options.main ?? MAIN);
+    const cluster = new RealCluster(
+      ids,
+      founders,
+      ports,
+      proxies,
+      isProxied === 'dials',
+      hosts,
+      patienceMs,
+      options.main ?? MAIN,
+    );
     cluster.writeFiles(options);
     return cluster;
   }
@@ -163,15 +177,19 @@ export class RealCluster {
    * program.
    */
   launch(id: string, file: string = this.fileOf(id), main = this.main): Program {
-    const node = this.run(['start', '--config', file, '--node', id], main);
+    const node = this.run(
+      ['start', '--config', file, '--node', id],
+      main,
+      this.redirectsDials ? this.redirectionOf(id) : {},
+    );
     this.lives.set(id, [...this.livesOf(id), node]);
     this.programs.set(id, main);
     return node;
   }
 
   /** Runs the program; whatever it is, it ends with the cluster. */
-  run(args: readonly string[], main = this.main): Program {
-    const program = new Program(main, args);
+  run(args: readonly string[], main = this.main, env: Readonly<Record<string, string>> = {}): Program {
+    const program = new Program(main, args, env);
     this.all.add(program);
     return program;
   }
@@ -217,6 +235,21 @@ export class RealCluster {
     return ids.every((id) => members.some((member) => member.id === id && member.seenAs === 'up'));
   }
 
+  private redirectionOf(id: string): Readonly<Record<string, string>> {
+    const pairs = this.ids
+      .filter((peer) => peer !== id)
+      .map((peer) => [this.rpcPort(peer), this.network.portOf(id, peer)]);
+    return {
+      NODE_OPTIONS: `--import=${compiledUrl('src/testing/redirect-dials.js')}`,
+      PEER_PROXY_PORTS: JSON.stringify(pairs),
+    };
+  }
+
+  /** Whether each node has a file of its own, with the ports of its proxies. */
+  private get hasProxiesInFiles(): boolean {
+    return this.proxies !== undefined && !this.redirectsDials;
+  }
+
   private port(index: number): number {
     const port = this.ports[index];
     if (port === undefined) throw new Error('no such node');
@@ -225,7 +258,7 @@ export class RealCluster {
 
   /** The cluster.yaml that the node is started with. */
   private fileOf(id: string): string {
-    const isShared = this.proxies === undefined && this.ids.indexOf(id) < this.founders;
+    const isShared = !this.hasProxiesInFiles && this.ids.indexOf(id) < this.founders;
     return isShared ? this.file : join(this.folder, `${id}.yaml`);
   }
 
@@ -246,7 +279,7 @@ export class RealCluster {
     const isFounder = reader === undefined || founders.includes(reader);
     const nodes = (isFounder ? founders : [reader]).map((id) => {
       const rpc =
-        this.proxies === undefined || reader === undefined || reader === id
+        !this.hasProxiesInFiles || reader === undefined || reader === id
           ? this.rpcPort(id)
           : this.network.portOf(reader, id);
       const index = this.ids.indexOf(id);
@@ -254,7 +287,7 @@ export class RealCluster {
       const zone = this.hosts > 1 || machines !== undefined ? 'default' : `z${index % 3}`;
       // Nodes look for each other first where the cluster has them on record. Nobody listens there, so they go through
       // the proxies.
-      const host = this.proxies !== undefined && reader === id ? '127.0.1.1, bind: 127.0.0.1' : this.host(id);
+      const host = this.hasProxiesInFiles && reader === id ? '127.0.1.1, bind: 127.0.0.1' : this.host(id);
       return `  - { id: ${id}, zone: ${zone}, host: ${host}, http: ${this.httpPort(id)}, rpc: ${rpc}, data: ${id}${place} }`;
     });
     const beginning = isFounder
