@@ -158,6 +158,7 @@ function addBackup(program: Command, exitWith: ExitWith): void {
     .hook('preAction', readTimeOptions)
     .option('--prefix <prefix>', 'only keys with this prefix, in each bucket; repeatable', another)
     .option('--except <file>', 'leave alone the keys that begin with any line of this file; repeatable', another)
+    .option('--split-transactions', 'write even if only some keys of a transaction go back')
     .option('--list', 'list each key, what becomes of it, and the beginnings of its present and its old value')
     .option('--json', 'print that list and the totals as one JSON document per line, and all text to stderr')
     .option('--yes', 'write; needs --since and --until as the plan prints them. Exit with 6 or 9 if a key is left')

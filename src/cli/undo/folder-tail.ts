@@ -20,9 +20,11 @@ export class FolderTail {
   /** How far each chain was read. A removed chain's name may be given to another. */
   private readonly ends = new Map<string, ChainOffsets>();
 
+  /** `isWanted`: the changes of other blocks are not read. */
   constructor(
     private readonly fromMs: number,
     private readonly checksum32: Checksum32,
+    private readonly isWanted: (entry: Entry) => boolean = () => true,
   ) {}
 
   /** Each pass gets all new blocks, before the next one gets any. Errors: FatalError, if a block is damaged. */
@@ -49,7 +51,7 @@ export class FolderTail {
   private async readChain({ folder, last }: ChainSummary, start: ChainOffsets, take: TakeBlock): Promise<void> {
     try {
       for await (const { entry, read } of blocksOf(folder, this.checksum32, start)) {
-        if (entry.bytes > 0) take(entry, await read());
+        if (entry.bytes > 0 && this.isWanted(entry)) take(entry, await read());
         if (entry.timelineEnd >= (last?.timelineEnd ?? 0)) return;
       }
     } catch (error) {

@@ -1,3 +1,4 @@
+import { bucketOf, keyOf, type ObjectKey } from '../../core/ids.ts';
 import { invariant } from '../../core/invariant.ts';
 import { messageOf } from '../../platform/contracts/errors.ts';
 import { KeyErrors } from '../data/key-errors.ts';
@@ -5,6 +6,7 @@ import { EXIT } from '../exit-codes.ts';
 import { countOf, readableCount } from '../progress.ts';
 import { forTerminal, print, say } from '../terminal.ts';
 import type { Reason, Verdict } from './key-undo.ts';
+import type { SplitKey } from './split-transactions.ts';
 import { describePreviews, type Preview } from './value-previews.ts';
 
 export interface ReportOptions {
@@ -26,6 +28,14 @@ const REASONS: Readonly<Record<Reason, string>> = {
   gap: 'the backup has a gap since --until, in which a client may have removed it again',
   excepted: 'it is in --except',
 };
+
+const SPLIT_REASONS: Readonly<Record<SplitKey['reason'], string>> = {
+  ...REASONS,
+  failed: 'its read or write has failed',
+  unselected: 'the command does not select it',
+};
+/** Without `--list`. */
+const SPLIT_KEYS_LISTED_MAX = 20;
 
 const WORDS = {
   plan: { put: 'to put back', delete: 'to delete', leave: 'to leave', back: 'back already' },
@@ -72,6 +82,20 @@ export class UndoReport {
     this.totalsOf(bucket).failed++;
     this.errors.report(this.nameOf(bucket, key), error);
     if (this.options.json) this.addDocument({ bucket, key, action: 'failed', error: messageOf(error) });
+  }
+
+  async printSplits(keys: readonly SplitKey[]): Promise<void> {
+    const fieldsOf = (key: ObjectKey) => ({ bucket: bucketOf(key), key: keyOf(key) });
+    const nameOf = (key: ObjectKey): string => `${JSON.stringify(keyOf(key))} in ${bucketOf(key)}`;
+    const listed = this.listsAll ? keys : keys.slice(0, SPLIT_KEYS_LISTED_MAX);
+    for (const { key, reason, other } of listed) {
+      const line = `split: a transaction has written ${nameOf(other)} together with ${nameOf(key)}, which stays`;
+      if (this.options.json) this.addDocument({ ...fieldsOf(key), action: 'split', reason, other: fieldsOf(other) });
+      else this.lines += `${forTerminal(`${line}, because ${SPLIT_REASONS[reason]}`)}\n`;
+    }
+    if (listed.length < keys.length)
+      this.lines += `split: and ${countOf(keys.length - listed.length, 'more key')}, which --list names\n`;
+    await this.flush();
   }
 
   /** Errors: FatalError, after too many failures. */

@@ -16,6 +16,7 @@ import { type KeyPlan, KeyUndo } from './key-undo.ts';
 import { KeyWrites } from './key-writes.ts';
 import { type LaterWrites, QUIET_MS } from './later-writes.ts';
 import { Races } from './races.ts';
+import type { SplitTransactions } from './split-transactions.ts';
 import type { KeyOutcome, UndoReport } from './undo-report.ts';
 import { livePreviews, previewsOf } from './value-previews.ts';
 
@@ -26,6 +27,7 @@ export interface UndoDeps {
   readonly client: QuorateClient;
   readonly clock: ClusterClock;
   readonly later: LaterWrites;
+  readonly splits: SplitTransactions;
   readonly isExcepted: (key: string) => boolean;
   readonly report: UndoReport;
 }
@@ -84,6 +86,16 @@ export class UndoRun {
     };
     for await (const group of this.groups('planning')) await this.report(await this.treatAll(group, planOne));
     if (isLww) say(`warning: ${name}: ${LWW}. Stop the clients of these keys first`);
+  }
+
+  /** Plans the keys that transactions may have written, and reports nothing. */
+  async planTransactions(): Promise<void> {
+    const { splits } = this.deps;
+    const planOne = async (changed: ChangedKey): Promise<void> => {
+      splits.note(changed, (await this.plan(changed))?.verdict);
+    };
+    for await (const group of this.groups('planning'))
+      await Promise.all(group.filter((one) => splits.concerns(one)).map(planOne));
   }
 
   /** Call it before any bucket is written. The writes of an earlier run of this undo do not count. */
@@ -200,11 +212,12 @@ export class UndoRun {
     group: readonly ChangedKey[],
     treat: (changed: ChangedKey) => Promise<KeyOutcome | undefined>,
   ): Promise<readonly TreatedKey[]> {
-    const { report } = this.deps;
+    const { report, splits } = this.deps;
     const results = await Promise.allSettled(group.map(treat));
     const treated = group.flatMap((changed, index) => {
       const result = results[index];
       if (result?.status === 'rejected') report.addFailure(this.bucket.name, keyOf(changed.key), result.reason);
+      splits.note(changed, result?.status === 'fulfilled' ? result.value?.verdict : 'failed');
       return result?.status === 'fulfilled' && result.value !== undefined ? { changed, outcome: result.value } : [];
     });
     await report.flush();
