@@ -24,7 +24,7 @@ export interface UndoneSpan {
   readonly hasTransactions: boolean;
 }
 
-/** A key that does not go back, although its transaction has also written one that does. */
+/** A key that does not go back, although transactions link it to `other`, which does. */
 export interface SplitKey {
   readonly key: ObjectKey;
   /** `unselected`: it is in another bucket, or has another prefix. */
@@ -39,6 +39,11 @@ interface RecordedCommit {
   readonly ms: number;
   readonly keys: readonly ObjectKey[];
 }
+
+/** For a key, another one of its group. The group's leader has none. */
+type Leaders = Map<ObjectKey, ObjectKey>;
+
+const RANKS = { staying: 0, unchanged: 1, back: 2, written: 3 };
 
 /** A moment ends at a timestamp, which is less than this from its time. A record's tombstone stays for longer. */
 const MARGIN_MS = FRESH_MS;
@@ -95,11 +100,11 @@ export class SplitTransactions {
     const { verdicts } = this;
     const found = new Map<ObjectKey, SplitKey>();
     if (verdicts.size === 0) return [];
+    const leaders = await this.linkUnchanged();
     await this.forEachCommit((commit) => {
-      const written = commit.keys.find((key) => isWritten(verdicts.get(key)));
-      const other = written ?? commit.keys.find((key) => verdicts.get(key) === 'back');
-      if (other === undefined) return;
-      const isNew = written !== undefined;
+      const other = this.furthestBack([...commit.keys, ...commit.keys.map((key) => leaderOf(key, leaders))]);
+      if (other === undefined || this.rankOf(other) < RANKS.back) return;
+      const isNew = this.rankOf(other) === RANKS.written;
       const left = commit.keys.flatMap((key) => {
         const [reason, known] = [this.reasonToStay(key), found.get(key)];
         return reason === undefined || (known !== undefined && (known.isNew || !isNew))
@@ -111,6 +116,34 @@ export class SplitTransactions {
     return [...found.values()];
   }
 
+  /**
+   * A key that ends as it began needs no write, but undoes all of its transactions or none: if A has paid 5 to B, and B
+   * has paid 5 to C, then C must go back with A. So this joins the keys around each such key into a group (union-find).
+   */
+  private async linkUnchanged(): Promise<Leaders> {
+    const leaders: Leaders = new Map();
+    if (![...this.verdicts.values()].includes(undefined)) return leaders;
+    await this.forEachCommit((commit) => {
+      const keys = commit.keys.filter((key) => this.reasonToStay(key) === undefined);
+      if (!keys.some((key) => this.rankOf(key) === RANKS.unchanged) || !this.isInSpan(commit)) return;
+      const former = keys.map((key) => leaderOf(key, leaders));
+      const leader = this.furthestBack(former);
+      for (const key of [...keys, ...former]) if (leader !== undefined && key !== leader) leaders.set(key, leader);
+    });
+    return leaders;
+  }
+
+  /** The first of the keys with the highest rank. */
+  private furthestBack(keys: readonly ObjectKey[]): ObjectKey | undefined {
+    return keys.toSorted((a, b) => this.rankOf(b) - this.rankOf(a))[0];
+  }
+
+  private rankOf(key: ObjectKey): number {
+    if (this.reasonToStay(key) !== undefined) return RANKS.staying;
+    const verdict = this.verdicts.get(key);
+    return verdict === undefined ? RANKS.unchanged : isWritten(verdict) ? RANKS.written : RANKS.back;
+  }
+
   private reasonToStay(key: ObjectKey): SplitKey['reason'] | undefined {
     if (!this.isSelected(key)) return 'unselected';
     const verdict = this.verdicts.get(key);
@@ -120,7 +153,7 @@ export class SplitTransactions {
   /** By its record, as the moments judge its locked keys. */
   private isInSpan({ record, ms }: RecordedCommit): boolean {
     const { since, until } = this.span;
-    if (since.keys.recordOf(record) !== undefined) return false;
+    if (ms < since.atMs + MARGIN_MS && since.keys.recordOf(record) !== undefined) return false;
     return ms < until.atMs - MARGIN_MS || until.keys.recordOf(record) !== undefined;
   }
 
@@ -144,6 +177,13 @@ export class SplitTransactions {
 }
 
 const isWritten = (verdict: Verdict | 'failed' | undefined): boolean => verdict === 'put' || verdict === 'delete';
+
+function leaderOf(key: ObjectKey, leaders: Leaders): ObjectKey {
+  let leader = key;
+  for (let next = leaders.get(key); next !== undefined; next = leaders.get(next)) leader = next;
+  if (leader !== key) leaders.set(key, leader);
+  return leader;
+}
 
 /** Undefined unless the change stores the commit of several writes. */
 function commitIn(change: Change, ms: number): RecordedCommit | undefined {

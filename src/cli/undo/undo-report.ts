@@ -89,7 +89,7 @@ export class UndoReport {
     const nameOf = (key: ObjectKey): string => `${JSON.stringify(keyOf(key))} in ${bucketOf(key)}`;
     const listed = this.listsAll ? keys : keys.slice(0, SPLIT_KEYS_LISTED_MAX);
     for (const { key, reason, other } of listed) {
-      const line = `split: a transaction has written ${nameOf(other)} together with ${nameOf(key)}, which stays`;
+      const line = `split: transactions link ${nameOf(other)} to ${nameOf(key)}, which stays`;
       if (this.options.json) this.addDocument({ ...fieldsOf(key), action: 'split', reason, other: fieldsOf(other) });
       else this.lines += `${forTerminal(`${line}, because ${SPLIT_REASONS[reason]}`)}\n`;
     }

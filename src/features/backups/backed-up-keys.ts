@@ -19,7 +19,7 @@ import { isPaged } from '../../core/pages/head.ts';
 import { pageKeyOf } from '../../core/pages/page-keys.ts';
 import { acceptedIn } from '../../core/reduction/linearizable.ts';
 import { visible } from '../../core/reduction/reduction.ts';
-import { RECORDS_BUCKET } from '../../core/ring/record-keys.ts';
+import { partitionOfRecord, RECORDS_BUCKET } from '../../core/ring/record-keys.ts';
 import { asIfApplied, hasLock, isCommitted, lockOf, withLock } from '../../core/versions/lock.ts';
 import { FatalError } from '../../platform/contracts/errors.ts';
 import type { SiblingView } from '../../replication/coordinator/api.ts';
@@ -107,32 +107,8 @@ export class BackedUpKeys {
     }
   }
 
-  /** The keys of a range within one bucket, in byte order. */
+  /** The keys of a range within one bucket, in byte order: a k-way merge of all replicas and hints. */
   *keysIn(range: KeyRange): Generator<BackedUpKey, void> {
-    for (const { partition, key, merged } of this.mergedIn(range)) {
-      const found = this.shown(partition, key, this.settled(key, merged.siblings));
-      if (found !== undefined) yield found;
-    }
-  }
-
-  /** The version of a transaction's record. Undefined before it is claimed, and once it is purged. */
-  recordOf(name: string): Sibling | undefined {
-    const key = objectKey(RECORDS_BUCKET, name);
-    const [found] = this.mergedIn({ from: key, to: keyAfter(key) });
-    return found && acceptedIn(found.merged.siblings);
-  }
-
-  /** A locked key gets what a restored cluster would make of it: its record decides (rule record-decides). */
-  private settled(key: ObjectKey, siblings: Siblings): Siblings {
-    const locked = siblings.find(hasLock);
-    const lock = lockOf(locked);
-    if (locked === undefined || lock === undefined) return siblings;
-    const isApplied = isCommitted(lockOf(this.recordOf(lock.record)), { bucket: bucketOf(key), key: keyOf(key) }, lock);
-    return [isApplied ? asIfApplied(locked) : withLock(locked, undefined)];
-  }
-
-  /** A k-way merge of all replicas and hints. */
-  private *mergedIn(range: KeyRange): Generator<{ partition: Partition; key: ObjectKey; merged: Container }, void> {
     const next = new sortedBtree.default<ObjectKey, Position[]>(undefined, compareKeys);
     /** The replicas of a partition mostly have the same next key, which then takes only one search. */
     let latest: { readonly stored: Uint8Array; readonly positions: Position[] } | undefined;
@@ -156,9 +132,18 @@ export class BackedUpKeys {
       next.delete(key);
       const { partition, copies } = copiesAt(positions, replicas);
       const merged = mergeCopies(this.state, key, copies, clocks[partition] ?? EMPTY_DOTS, this.votes[partition]);
-      yield { partition, key, merged };
+      const found = this.shown(partition, key, this.settled(key, merged.siblings));
+      if (found !== undefined) yield found;
       for (const { cursor } of positions) advance(cursor);
     }
+  }
+
+  /** The version of a transaction's record. Undefined before it is claimed, and once it is purged. */
+  recordOf(name: string): Sibling | undefined {
+    const key = objectKey(RECORDS_BUCKET, name);
+    const partition = partitionOfRecord(key, this.replicas.length);
+    const merged = mergeCopies(this.state, key, this.copiesOf(partition, key), EMPTY_DOTS, this.votes[partition]);
+    return acceptedIn(merged.siblings);
   }
 
   /** Whether any owner had seen the write. */
@@ -181,6 +166,22 @@ export class BackedUpKeys {
     }
   }
 
+  /** A locked key gets what a restored cluster would make of it: its record decides (rule record-decides). */
+  private settled(key: ObjectKey, siblings: Siblings): Siblings {
+    const locked = siblings.find(hasLock);
+    const lock = lockOf(locked);
+    if (locked === undefined || lock === undefined) return siblings;
+    const isApplied = isCommitted(lockOf(this.recordOf(lock.record)), { bucket: bucketOf(key), key: keyOf(key) }, lock);
+    return [isApplied ? asIfApplied(locked) : withLock(locked, undefined)];
+  }
+
+  private copiesOf(partition: Partition, key: ObjectKey): readonly Copy[] {
+    return withCopiesOf(key, this.replicas[partition] ?? []).map((replica) => {
+      const [entry] = objectsOf(replica, { from: key, to: keyAfter(key) }).entries;
+      return { value: entry && replica.source.checkedValue(entry), causalClock: replica.causalClock };
+    });
+  }
+
   private shown(partition: Partition, key: ObjectKey, stored: Siblings): BackedUpKey | undefined {
     const siblings = viewsOf(visible(stored, lwwUntil(this.state, key), this.takenMs));
     const [first] = siblings;
@@ -198,11 +199,7 @@ export class BackedUpKeys {
   private pagesOf(partition: Partition, owner: ObjectKey): ShownPages {
     const read = (name: string): Uint8Array => {
       const key = pageKeyOf(owner, name);
-      const copies = withCopiesOf(key, this.replicas[partition] ?? []).map((replica) => {
-        const [entry] = objectsOf(replica, { from: key, to: keyAfter(key) }).entries;
-        return { value: entry && replica.source.checkedValue(entry), causalClock: replica.causalClock };
-      });
-      const page = pageIn(mergeCopies(this.state, key, copies, EMPTY_DOTS));
+      const page = pageIn(mergeCopies(this.state, key, this.copiesOf(partition, key), EMPTY_DOTS));
       if (page !== undefined) return page.bytes;
       throw new FatalError(`no backup has all of the collection ${JSON.stringify(keyOf(owner))}`, 9);
     };

@@ -66,7 +66,7 @@ it('puts back all keys that a transaction has written, whatever it has checked',
 it('names a key in another bucket, and writes only if it is allowed to split', async () => {
   const { undo, values } = await scene('part');
   const splits = [
-    'split: a transaction has written "part/from" in accounts together with "part/entry" in ledger, which stays, because the command does not select it',
+    'split: transactions link "part/from" in accounts to "part/entry" in ledger, which stays, because the command does not select it',
   ];
   expect(await undo('accounts')).toMatchObject({
     code: 0,
@@ -102,6 +102,23 @@ it('writes nothing if a key has changed since, or is in --except', async () => {
     ],
   });
   expect(await values()).toEqual(['7', '20', '3']);
+});
+
+it('follows money through an account that ends as it began', async () => {
+  const pay = (from: string, to: string) =>
+    client.transact([
+      { bucket: 'accounts', key: from, op: 'update', type: 'counter', operation: { increment: -3 } },
+      { bucket: 'accounts', key: to, op: 'update', type: 'counter', operation: { increment: 3 } },
+    ]);
+  const { undo, values } = await scene('through', async () => {
+    await pay('through/to', 'elsewhere');
+    await pay('through/from', 'through/to');
+  });
+  expect(await undo('accounts', '--yes')).toMatchObject({
+    code: 6,
+    splits: [expect.stringContaining('link "through/from" in accounts to "elsewhere" in accounts')],
+  });
+  expect(await values()).toEqual(['7', '10', undefined]);
 });
 
 it('does not take the lock of a later refusal or check for a write', async () => {
@@ -148,13 +165,14 @@ it('names the keys if a race splits a transaction', async () => {
   onTestFinished(() => racing.mockRestore());
   expect(await undo('accounts', 'ledger', '--yes')).toMatchObject({
     code: 6,
-    splits: [expect.stringMatching(/"race\/from" in accounts together with "race\/entry" in ledger, which stays/)],
+    splits: [expect.stringMatching(/"race\/from" in accounts to "race\/entry" in ledger, which stays/)],
   });
   expect(await values()).toEqual(['10', '10', 'corrected']);
 });
 
 it('asks if a gap in the backup may hide a transaction', async () => {
   const { undo, values } = await scene('gap', async (transfer) => {
+    await follower.hasCovered(await moment());
     await follower.kill();
     await transfer();
     await cluster.kill();
