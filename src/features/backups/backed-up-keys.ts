@@ -1,5 +1,5 @@
 import sortedBtree from 'sorted-btree';
-import { type Container, encodeContainer } from '../../core/causality/container.ts';
+import { encodeContainer } from '../../core/causality/container.ts';
 import type { Dot } from '../../core/causality/dot.ts';
 import { type DotSet, EMPTY_DOTS, hasDot, union } from '../../core/causality/dot-set.ts';
 import type { Sibling, Siblings } from '../../core/causality/sibling-list.ts';
