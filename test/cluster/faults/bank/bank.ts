@@ -114,7 +114,7 @@ export class Bank implements Workload {
   }
 
   private async audit(client: QuorateClient, dice: Dice): Promise<void> {
-    const read = await this.attempt(client.getTogether(ACCOUNTS, { timeoutMs: dice.pick(TIMEOUTS_MS) }));
+    const read = await this.attempt(client.getTogether(ACCOUNTS, { timeoutMs: dice.pick(TIMEOUTS_MS.slice(2)) }));
     this.count(read instanceof ClientError ? 'get failed' : 'get answered');
     if (read instanceof ClientError) return;
     this.findings.violated(checkTotal(`a read at ${this.findings.nowMs()} ms`, this.opening, balancesOf(read)));
