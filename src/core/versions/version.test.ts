@@ -90,7 +90,7 @@ describe('version', () => {
   });
 
   it('refuses the format of a newer release, and more metadata than bytes', () => {
-    expect(() => decodeVersion(Uint8Array.from([5, 0, 0, 0]))).toThrow('version format 5');
+    expect(() => decodeVersion(Uint8Array.from([6, 0, 0, 0]))).toThrow('version format 6');
     expect(() => decodeVersion(Uint8Array.from([2, 0, 0, 0, 9]))).toThrow('more metadata than bytes');
     expect(() => decodeVersion(new Uint8Array())).toThrow(DecodeError);
   });
