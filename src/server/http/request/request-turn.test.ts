@@ -86,6 +86,21 @@ test('bodies that wait in a queue leave other clients the memory for pipelined r
   expect(responses.map(({ status }) => status)).toEqual([404, 404]);
 });
 
+test('transactions beyond the seats wait, and get 429 before the store has seen them', async () => {
+  const { http, clock, untilInFlight } = await startBusy();
+  const transact = vi.spyOn(http.store, 'transact').mockReturnValue(new Promise(() => {}));
+  const body = JSON.stringify({ items: ['one', 'other'].map((key) => ({ bucket: 'b', key, op: 'delete' })) });
+  const send = () => http.request('POST', '/v1/transaction?timeout=2ms', [JSON_BODY], body).catch(() => undefined);
+  for (let i = 0; i < 6; i++) void send();
+  await untilInFlight(7);
+  const waiting = [send(), send()];
+  await untilInFlight(9);
+  clock.advance(BUSY_LEASE_MS);
+  for (const response of await Promise.all(waiting))
+    expect(response?.json()).toMatchObject({ status: 429, outcome: 'not_applied' });
+  expect(transact).toHaveBeenCalledTimes(6);
+});
+
 test('slow uploads hold no seats', async () => {
   const { http, untilInFlight } = await startBusy();
   const head = requestBytes('PUT', '/v1/kv/b/slow', ['Content-Length: 10']);
