@@ -9,7 +9,7 @@ const CHAIN = 'features/linearizable/paxos/version-chain.js';
 const WRITE = 'features/linearizable/paxos/linearizable-write.js';
 const QUEUES = 'features/linearizable/proposer/lock-queues.js';
 
-const SERIALIZABILITY = { checkers: ['agreement'], features: ['transactions'], seedsMax: 30 } as const;
+const SERIALIZABILITY = { checkers: ['agreement'], features: ['transactions'], seedsMax: 8 } as const;
 const STEP_TESTS = 'src/features/linearizable/paxos/lock-steps.test.ts';
 const COORDINATORS = 'test/integration/transactions/coordinators.test.ts';
 const CONTENTION = 'test/integration/transactions/contention.test.ts';
@@ -24,7 +24,7 @@ export const TRANSACTION_MUTATIONS: readonly Mutation[] = [
     file: 'features/linearizable/proposer/round-machine.js',
     find: "verdict === 'read' && hasLock(current) &&",
     replace: 'false &&',
-    ...SERIALIZABILITY,
+    test: LOCKED_KEYS,
   },
   {
     name: 'a read without a ballot passes the lock of a transaction',
@@ -32,7 +32,7 @@ export const TRANSACTION_MUTATIONS: readonly Mutation[] = [
     file: 'features/linearizable/requests/request-machine.js',
     find: 'hasLock(state.current) && !read.isOneEnough',
     replace: 'false',
-    ...SERIALIZABILITY,
+    test: LOCKED_KEYS,
   },
   {
     name: 'a write passes the lock of a transaction',
@@ -145,9 +145,9 @@ export const TRANSACTION_MUTATIONS: readonly Mutation[] = [
     name: 'the commit of a transaction stores nothing below the floor',
     rule: 'aborts-stay',
     file: PROPOSER,
-    find: 'const aborted = chain.write(tombstone, stamp);',
-    replace: `if (commit !== undefined && mayHaveAborted) return chain.current;
-      const aborted = chain.write(tombstone, stamp);`,
+    find: 'write.step && verdictOnStep(write.step, current);',
+    replace: `write.step?.commit && this.local.floor() > write.step.stamp
+      ? 'done' : write.step && verdictOnStep(write.step, current);`,
     test: STEP_TESTS,
   },
   {

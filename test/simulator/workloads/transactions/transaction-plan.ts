@@ -7,6 +7,7 @@ export const KEYS = [0, 1, 2, 3] as const;
 /** Each write without an answer multiplies the orders to try. */
 const CALLS_PER_GROUP = 18;
 const CALLS_PER_BURST = 6;
+const PROBES_MS = [5, 70, 140, 280];
 
 export interface DrawnItem {
   readonly key: number;
@@ -55,10 +56,28 @@ export function withTransactions(plan: Plan): Plan {
     const beside = dice.pick(transactions);
     return { ...beside, id: calls.length + at, kind: dice.pick(['drop', 'renew', 'renew'] as const), items: [] };
   });
-  const strikes = Array.from({ length: dice.whole(0, 10) }, () =>
-    drawStrike(dice, dice.pick(transactions), shape.nodes),
-  );
-  return { ...plan, transactionCalls: [...calls, ...deletions], faults: [...plan.faults, ...strikes] };
+  const ofSeveralKeys = transactions.filter(({ items }) => items.length > 1);
+  const struck = Array.from({ length: dice.whole(2, 10) }, () => dice.pick(ofSeveralKeys));
+  const strikes = struck.map((call) => drawStrike(dice, call, shape.nodes));
+  const probes = struck
+    .flatMap((call) => drawProbes(dice, call, shape.nodes))
+    .map((probe, at) => ({ ...probe, id: calls.length + deletions.length + at }));
+  return { ...plan, transactionCalls: [...calls, ...deletions, ...probes], faults: [...plan.faults, ...strikes] };
+}
+
+/**
+ * Half a transaction could show only between the unlocks of its keys, which other calls hardly meet. So a write settles
+ * one lock of a struck coordinator, and reads of all its keys follow.
+ */
+function drawProbes(dice: Dice, call: TransactionCall, nodes: number): readonly TransactionCall[] {
+  const elsewhere = (afterMs: number) => ({
+    ...call,
+    atMs: call.atMs + afterMs,
+    nodes: [((call.nodes[0] ?? 0) + dice.whole(1, nodes - 1)) % nodes],
+  });
+  const items = [{ key: dice.pick(call.items).key, op: 'add', by: 1 }] as const;
+  const reads = PROBES_MS.map((ms) => ({ ...elsewhere(ms * (1 + dice.next())), kind: 'together' }) as const);
+  return [{ ...elsewhere(dice.whole(10, 30)), kind: 'single', items }, ...reads];
 }
 
 const KINDS = [
@@ -88,7 +107,7 @@ function drawItems(dice: Dice, kind: TransactionCall['kind']): readonly DrawnIte
 }
 
 function drawStrike(dice: Dice, { atMs: beganMs, nodes: [node = 0] }: TransactionCall, nodes: number): Fault {
-  const at = { atMs: beganMs + dice.skewed(0, 30), forMs: dice.pick([80, 300, 1200]) };
+  const at = { atMs: beganMs + dice.skewed(2, 30), forMs: dice.pick([80, 400, 1200]) };
   if (dice.chance(0.5)) return { ...at, kind: 'pause', node };
   if (dice.chance(0.5))
     return { ...at, kind: 'crash', node, moment: 'now', power: dice.chance(0.5), silent: dice.chance(0.5) };
