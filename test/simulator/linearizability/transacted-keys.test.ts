@@ -13,14 +13,71 @@ const onlyIfAbsent = (id: number, checked: number, written: number) =>
   write(id, { key: checked, change: 'check', when: 'absent' }, { key: written, change: { put: 1 } });
 
 it.each<readonly [string, boolean, readonly Call[]]>([
-  ['a transaction without an answer that shows whole', true, [[BOTH, 0], [read(0, 1), 1, 2, [1, 1]]]],
-  ['half a transaction', false, [[BOTH, 0], [read(0, 1), 1, 2, [1, 0]]]],
-  ['half a transaction in two reads', false, [[BOTH, 0], [read(0), 1, 2, [1]], [read(1), 3, 4, [null]]]],
-  ['a stale read', false, [[BOTH, 0, 1, [1, 1]], [read(0, 1), 2, 3, [null, null]]]],
-  ['a transaction that is applied twice', false, [[BOTH, 0], [read(0, 1), 1, 2, [2, 2]]]],
-  ['write skew', false, [[onlyIfAbsent(1, 0, 1), 0, 3, []], [onlyIfAbsent(2, 1, 0), 1, 2, []]]],
-  ['a refusal before the write', true, [[refusal(add(0, -1)), 0, 3, []], [BOTH, 1, 2, [1, 1]]]],
-  ['the refusal of an applied write', false, [[BOTH, 0, 1, [1, 1]], [refusal(add(0, -2)), 2, 3, []]]],
+  [
+    'a transaction without an answer that shows whole',
+    true,
+    [
+      [BOTH, 0],
+      [read(0, 1), 1, 2, [1, 1]],
+    ],
+  ],
+  [
+    'half a transaction',
+    false,
+    [
+      [BOTH, 0],
+      [read(0, 1), 1, 2, [1, 0]],
+    ],
+  ],
+  [
+    'half a transaction in two reads',
+    false,
+    [
+      [BOTH, 0],
+      [read(0), 1, 2, [1]],
+      [read(1), 3, 4, [null]],
+    ],
+  ],
+  [
+    'a stale read',
+    false,
+    [
+      [BOTH, 0, 1, [1, 1]],
+      [read(0, 1), 2, 3, [null, null]],
+    ],
+  ],
+  [
+    'a transaction that is applied twice',
+    false,
+    [
+      [BOTH, 0],
+      [read(0, 1), 1, 2, [2, 2]],
+    ],
+  ],
+  [
+    'write skew',
+    false,
+    [
+      [onlyIfAbsent(1, 0, 1), 0, 3, []],
+      [onlyIfAbsent(2, 1, 0), 1, 2, []],
+    ],
+  ],
+  [
+    'a refusal before the write',
+    true,
+    [
+      [refusal(add(0, -1)), 0, 3, []],
+      [BOTH, 1, 2, [1, 1]],
+    ],
+  ],
+  [
+    'the refusal of an applied write',
+    false,
+    [
+      [BOTH, 0, 1, [1, 1]],
+      [refusal(add(0, -2)), 2, 3, []],
+    ],
+  ],
 ])('%s: %s', (_, isSerializable, calls) => {
   const history = calls.map(([input, calledAt, at, output = []], process) => ({
     ...{ process, input, calledAt },
