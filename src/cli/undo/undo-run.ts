@@ -12,7 +12,7 @@ import { LiveLines, say } from '../terminal.ts';
 import type { BegunKeys } from './begun-keys.ts';
 import type { BucketPlan } from './bucket-undo.ts';
 import type { ChangedKey, ChangedKeys } from './changed-keys.ts';
-import { type KeyPlan, KeyUndo } from './key-undo.ts';
+import { type KeyPlan, KeyUndo, type Verdict } from './key-undo.ts';
 import { KeyWrites } from './key-writes.ts';
 import { type LaterWrites, QUIET_MS } from './later-writes.ts';
 import { Races } from './races.ts';
@@ -92,7 +92,7 @@ export class UndoRun {
   async planTransactions(): Promise<void> {
     const { splits } = this.deps;
     const planOne = async (changed: ChangedKey): Promise<void> => {
-      splits.note(changed, (await this.plan(changed))?.verdict);
+      this.noteForTransactions(changed, (await this.plan(changed))?.verdict);
     };
     for await (const group of this.groups('planning'))
       await Promise.all(group.filter((one) => splits.concerns(one)).map(planOne));
@@ -212,16 +212,23 @@ export class UndoRun {
     group: readonly ChangedKey[],
     treat: (changed: ChangedKey) => Promise<KeyOutcome | undefined>,
   ): Promise<readonly TreatedKey[]> {
-    const { report, splits } = this.deps;
+    const { report } = this.deps;
     const results = await Promise.allSettled(group.map(treat));
     const treated = group.flatMap((changed, index) => {
       const result = results[index];
       if (result?.status === 'rejected') report.addFailure(this.bucket.name, keyOf(changed.key), result.reason);
-      splits.note(changed, result?.status === 'fulfilled' ? result.value?.verdict : 'failed');
+      this.noteForTransactions(changed, result?.status === 'fulfilled' ? result.value?.verdict : 'failed');
       return result?.status === 'fulfilled' && result.value !== undefined ? { changed, outcome: result.value } : [];
     });
     await report.flush();
     return treated;
+  }
+
+  /** A key that clients have brought back to its old value has passed on what a transaction gave it. */
+  private noteForTransactions(changed: ChangedKey, verdict: Verdict | 'failed' | undefined): void {
+    const { splits, later } = this.deps;
+    const isByClient = verdict === 'back' && later.writers.clientWritesOf(changed.key) !== undefined;
+    splits.note(changed, isByClient ? 'changed' : verdict);
   }
 
   private async report(keys: readonly TreatedKey[]): Promise<void> {

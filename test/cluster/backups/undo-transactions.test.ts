@@ -121,6 +121,17 @@ it('follows money through an account that ends as it began', async () => {
   expect(await values()).toEqual(['7', '10', undefined]);
 });
 
+it('does not take an account for undone whose money has gone on since', async () => {
+  const { undo, values } = await scene('spent');
+  await client.transact([
+    { bucket: 'accounts', key: 'spent/to', op: 'update', type: 'counter', operation: { increment: -3 } },
+    { bucket: 'accounts', key: 'third', op: 'update', type: 'counter', operation: { increment: 3 } },
+  ]);
+  const splits = [expect.stringContaining('to "spent/to" in accounts')];
+  expect(await undo('accounts', 'ledger', '--yes')).toMatchObject({ code: 6, splits });
+  expect(await values()).toEqual(['7', '10', '3']);
+});
+
 it('does not take the lock of a later refusal or check for a write', async () => {
   const { undo, values } = await scene('refused');
   const [from, to] = [
