@@ -7,7 +7,7 @@ import { isAbsent } from '../../../core/reduction/linearizable.ts';
 import { asIfApplied, lockOf } from '../../../core/versions/lock.ts';
 import { decodeVersion } from '../../../core/versions/version.ts';
 import { NO_BALLOT } from './ballot.ts';
-import { type LinearizableWrite, writeDotOf } from './linearizable-write.ts';
+import { type LinearizableWrite, lastWrittenOf, writeDotOf } from './linearizable-write.ts';
 import { type LockStep, readStep, writeStep } from './lock-steps.ts';
 import { Proposer } from './proposer.ts';
 
@@ -73,6 +73,14 @@ describe('a record', () => {
   ])('keeps its first claim: %s', (_, first, second) => {
     const { version, verdict } = round(20, round(10, undefined, bare(first)).version, bare(second));
     expect([verdict, lockOf(version)?.commit]).toEqual(['done', first.commit]);
+  });
+
+  it('stores a second abort for a later lock, so that its purge leaves a floor above that lock too', () => {
+    const later = bare({ ...ABORT, stamp: at(50) });
+    const { version } = round(20, round(10, undefined, bare(ABORT)).version, later);
+    expect(lastWrittenOf(version)).toBeGreaterThan(50);
+    expect(round(60, version, later).verdict).toBe('done');
+    expect(round(20, round(10, undefined, bare(COMMIT)).version, later).verdict).toBe('done');
   });
 
   it('takes no commit once an abort may have been purged, nor a copy of it at an owner with a lower floor', () => {

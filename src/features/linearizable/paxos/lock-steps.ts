@@ -5,7 +5,8 @@
 import { type ByteReader, type ByteWriter, DecodeError } from '../../../core/bytes.ts';
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
-import { type Commit, lockOf, readCommit, writeCommit } from '../../../core/versions/lock.ts';
+import { writtenTimestampOf } from '../../../core/versions/encoded-version.ts';
+import { type Commit, hasLock, lockOf, readCommit, writeCommit } from '../../../core/versions/lock.ts';
 import { receiptsIn } from './linearizable-receipts.ts';
 
 export type LockStep = TakeLock | Unlock | Claim | Recall;
@@ -49,10 +50,16 @@ interface Recall {
 /** `done`: there is nothing left to do. Undefined if the step is evaluated like a write. */
 export function verdictOnStep(step: LockStep, current: Sibling | undefined): 'change' | 'done' | undefined {
   if (step.kind === 'recall') return undefined;
-  if (step.kind === 'claim') return receiptsIn(current).length === 0 ? 'change' : 'done';
+  if (step.kind === 'claim') return receiptsIn(current).length === 0 || isLaterAbort(step, current) ? 'change' : 'done';
   const lock = lockOf(current);
   if (step.kind === 'lock') return lock?.record === step.record ? 'done' : undefined;
   return lock?.record === step.record && (step.id ?? lock.id) === lock.id ? 'change' : 'done';
+}
+
+/** A coordinator may lock keys after its record was aborted. The tombstone must pass those too (rule aborts-stay). */
+function isLaterAbort({ commit, stamp }: Claim, current: Sibling | undefined): boolean {
+  if (commit !== undefined || current === undefined || hasLock(current)) return false;
+  return writtenTimestampOf(current.version) <= stamp;
 }
 
 /**
