@@ -111,6 +111,8 @@ class ListedPage {
     let taken: ListedKey | undefined;
     for (const entry of found.entries) {
       if (this.entries.length === count) return this.endAfter(taken);
+      // Owners list such a key without its value, so their limit of bytes has not counted it.
+      if (entry.dot !== undefined && this.bytes >= PAGE_BYTES) return this.endAfter(taken);
       if (tickBudget.isSpentAfter(this.entries.length)) await tickBudget.nextStep();
       if (entry === toRead[0]) reads = await this.readAll(toRead.splice(0, READS_MAX), found);
       const read = reads.get(entry.key);

@@ -13,7 +13,7 @@ import { requireQuorum } from '../../replication/coordinator/routing/request-pla
 import type { LinearizableWrite } from '../linearizable/paxos/linearizable-write.ts';
 import type { LockStep } from '../linearizable/paxos/lock-steps.ts';
 import type { LinearizableOutcome } from '../linearizable/proposer/key-queues.ts';
-import { coordinate, type LinearizableDeps, requireServing } from '../linearizable/requests/requests.ts';
+import { coordinate, type KeyRead, type LinearizableDeps, requireServing } from '../linearizable/requests/requests.ts';
 
 export type NamedKey = Pick<GetRequest, 'bucket' | 'key'>;
 
@@ -56,8 +56,8 @@ export async function takeStep(
 }
 
 /** Waits while the key is locked. Errors: as {@link takeStep}. */
-export async function readKey(deps: LinearizableDeps, { bucket, key }: NamedKey, endMs: number) {
-  const request: GetRequest = { bucket, key, timeoutMs: msUntil(deps, endMs) };
+export async function readKey(deps: LinearizableDeps, { bucket, key }: NamedKey, endMs: number, isHeadEnough: boolean) {
+  const request: KeyRead = { bucket, key, timeoutMs: msUntil(deps, endMs), isHeadEnough };
   return restartable(deps, request, (rest) => coordinate(deps, rest, levelOf(deps, 'r', bucket)));
 }
 

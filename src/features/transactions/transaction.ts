@@ -13,8 +13,9 @@ import { idempotencyMismatch, requireServing } from '../linearizable/requests/re
 import { withUnknownOutcome } from '../linearizable/requests/unknown-outcome.ts';
 import { Attempt, type Plan } from './attempt.ts';
 import { badItems, errorOf, type Item, inOrderOfRequest, itemsOf, refusalIn, resultIn } from './items.ts';
+import { readPass } from './read-pass.ts';
 import type { TransactionDeps } from './records.ts';
-import { ignoreFailure, isDeleted, readKey, takeStep } from './steps.ts';
+import { ignoreFailure, isDeleted, takeStep } from './steps.ts';
 
 /** Since the start of this node. */
 export interface TransactionCounts {
@@ -88,15 +89,16 @@ export class Transaction {
 
   /**
    * The keys' versions at one moment, in the order of the request. It reads them twice, and stores nothing. Only if one
-   * has changed in between, it locks them. Errors: also precondition-failed.
+   * has changed in between, it locks them. Errors: also precondition-failed, value-too-large.
    */
   private async read(): Promise<readonly LinearizableOutcome[]> {
     const { deps, plan } = this;
     this.requireBuckets();
     const items = inOrderOfRequest(plan.items);
-    const readAll = () => Promise.all(items.map((item) => this.forItem(item, readKey(deps, item, plan.endMs))));
-    const first = await readAll();
-    const second = items.length === 1 ? first : await readAll();
+    const earlier = await readPass(deps, items, plan);
+    const readAgain = () => readPass(deps, items, { endMs: plan.endMs, returnsValues: false, earlier });
+    const first = earlier.outcomes;
+    const second = items.length === 1 ? first : (await readAgain()).outcomes;
     if (!first.every(({ current }, at) => isSameWrite(current, second[at]?.current))) {
       const locked = await this.lockAndCommit();
       return items.map((item) => {
@@ -218,10 +220,6 @@ export class Transaction {
         throw errorOf(item, error);
       }
     }
-  }
-
-  private forItem<T>(item: Item, work: Promise<T>): Promise<T> {
-    return work.catch((error: unknown) => Promise.reject(errorOf(item, error)));
   }
 }
 

@@ -13,8 +13,6 @@
 import { isBucket } from '../../core/bucket-name.ts';
 import type { ObjectKey } from '../../core/ids.ts';
 import { sum } from '../../core/lists.ts';
-import { isPaged, totalsOfHead } from '../../core/pages/head.ts';
-import { TRANSACTION_BYTES_MAX } from '../../core/transaction-limits.ts';
 import { FIRST_WITH_LOCKS, type Lock } from '../../core/versions/lock.ts';
 import { StoreError } from '../../platform/contracts/errors.ts';
 import type {
@@ -24,9 +22,9 @@ import type {
   TransactionResult,
 } from '../../replication/coordinator/api.ts';
 import { requireClientView, whyNoCoordinator } from '../../replication/coordinator/outdated-view.ts';
-import type { LinearizableOutcome } from '../linearizable/proposer/key-queues.ts';
-import { resultOfRead, valueIn } from '../linearizable/requests/requests.ts';
+import { resultOfRead } from '../linearizable/requests/requests.ts';
 import { errorOf } from './items.ts';
+import { requireWithinLimit, valueBytesIn } from './read-pass.ts';
 import { settle, type TransactionDeps } from './records.ts';
 import { ignoreFailure, type NamedKey } from './steps.ts';
 import { Transaction, type TransactionCounts } from './transaction.ts';
@@ -45,11 +43,8 @@ export class Transactions {
     this.requireReady(keys);
     const items = keys.map(({ bucket, key }) => ({ bucket, key, change: undefined }));
     const outcomes = await new Transaction(this.deps, this.counts, { items, timeoutMs }, true).readValues();
-    const bytes = sum(outcomes.map(valueBytesIn));
-    if (bytes > TRANSACTION_BYTES_MAX) {
-      const detail = `the values have ${bytes} bytes together: expected at most ${TRANSACTION_BYTES_MAX}`;
-      throw new StoreError('value-too-large', detail, { retryable: false });
-    }
+    // The values may have grown between the first pass and their locks.
+    requireWithinLimit(sum(outcomes.map(valueBytesIn)));
     const results = keys.flatMap((named, at) => {
       const outcome = outcomes[at];
       return outcome === undefined ? [] : [resultOfRead(this.deps, { ...named, timeoutMs }, outcome)];
@@ -79,10 +74,4 @@ export class Transactions {
     if (index >= 0)
       throw errorOf({ index }, new StoreError('bad-bucket', 'not the name of a bucket', { outcome: 'not_applied' }));
   }
-}
-
-function valueBytesIn({ current }: LinearizableOutcome): number {
-  const found = valueIn(current);
-  if (found === undefined) return 0;
-  return isPaged(found) ? totalsOfHead(found.value).contentBytes : found.value.length;
 }

@@ -2,7 +2,7 @@ import { EMPTY_CONTAINER } from '../../../core/causality/container.ts';
 import type { Sibling, Siblings } from '../../../core/causality/sibling-list.ts';
 import type { NodeId } from '../../../core/ids.ts';
 import type { Page } from '../../../core/pages/page.ts';
-import { asIfApplied } from '../../../core/versions/lock.ts';
+import { asIfApplied, hasLock, withLock } from '../../../core/versions/lock.ts';
 import { contentBytesOf } from '../../../core/versions/version.ts';
 import { StoreError } from '../../../platform/contracts/errors.ts';
 import type { CoordinatorDeps } from '../../../replication/coordinator/coordinator-deps.ts';
@@ -47,10 +47,16 @@ export function checkCapacity(deps: CoordinatorDeps, proposal: Proposal): readon
   const { address, version, replaces, isExemptFromQuota } = proposal;
   const before = replaces === undefined ? [] : [replaces];
   const fullOwners = ownersWithoutSpace(deps, proposal, before);
-  // A lock is checked for the value that it would leave. Its unlock always passes, since `before` then has both values.
   if (!isExemptFromQuota && deps.replicas.quotas.has(address.key))
-    deps.replicas.capacity.checkQuota(address.key, before, [asIfApplied(version)]);
+    deps.replicas.capacity.checkQuota(address.key, before.map(largerOutcomeOf), [largerOutcomeOf(version)]);
   return fullOwners;
+}
+
+/** A locked key counts as the larger of the two values that its unlock may leave. So an unlock alone always passes. */
+function largerOutcomeOf(sibling: Sibling): Sibling {
+  if (!hasLock(sibling)) return sibling;
+  const [dropped, applied] = [withLock(sibling, undefined), asIfApplied(sibling)];
+  return contentBytesOf(applied.version) > contentBytesOf(dropped.version) ? applied : dropped;
 }
 
 function ownersWithoutSpace(deps: CoordinatorDeps, proposal: Proposal, before: Siblings): readonly NodeId[] {

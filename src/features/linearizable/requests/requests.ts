@@ -291,10 +291,15 @@ function stage(deps: LinearizableDeps, request: WriteRequest, staged: StagedPage
   return deps.collections.stage(key, staged, times.sent, timeoutMs);
 }
 
+export interface KeyRead extends GetRequest {
+  /** Another node need not send the value. */
+  readonly isHeadEnough?: boolean;
+}
+
 /** Runs the request's machine. `write` is undefined for a read. `waits`: whether it waits for a locked key. */
 export function coordinate(
   deps: LinearizableDeps,
-  request: GetRequest | WriteRequest,
+  request: KeyRead | WriteRequest,
   level: QuorumLevel,
   write?: LinearizableWrite,
   batchSize = 0,
@@ -307,7 +312,10 @@ export function coordinate(
   const key = objectKey(request.bucket, request.key);
   const partition = deps.partitionOf(key);
   const isStep = write?.step !== undefined;
-  const withValue = !('change' in request) || request.returnValue || (request.change.kind === 'operate' && !isStep);
+  const withValue =
+    'change' in request
+      ? request.returnValue || (request.change.kind === 'operate' && !isStep)
+      : request.isHeadEnough !== true;
   const task = { epoch: view.epoch, partition, key, write, level, sent, withValue };
   const isBatched = batchSize > 0 && !withValue;
   const hedgeDelay = hedgeDelayOf(deps, request, isBatched, isStep);
