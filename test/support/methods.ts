@@ -52,4 +52,5 @@ export const METHOD = {
   flushScripts: 64,
   acceptRemoval: 70,
   acceptRemovalAll: 71,
+  renewLocks: 72,
 } as const;

@@ -4,7 +4,7 @@
  * committed, and that lock lists those of the writes.
  *
  * ```
- * lock   = [dueMs][content, with its length][record][id][stamp][patienceMs][u8 flags][write][commit]
+ * lock   = [dueMs][content, with its length][record][id][stamp][since][patienceMs][u8 flags][write][commit]
  * write  = [name][u32 tag][sum][ttlMs]
  * commit = [name][count]{[bucket][key][id]}
  * ```
@@ -25,9 +25,11 @@ export interface Lock {
   readonly id: Timestamp;
   /** An abort for this lock leaves a later timestamp, which outlasts its tombstone (rule aborts-stay). */
   readonly stamp: Timestamp;
+  /** When the transaction began. A younger one gives way to it. */
+  readonly since: Timestamp;
   /** The transaction's deadline, in ms since 1970. From then on the lock is settled even if it blocks nobody. */
   readonly dueMs: number;
-  /** How long it may block a request before it is settled. */
+  /** How long it may block a request without a renewal by its coordinator, before it is settled. */
   readonly patienceMs: number;
   /** What a commit does to the key. Undefined for a check, a read, and a record. */
   readonly write?: LockedWrite | undefined;
@@ -102,11 +104,11 @@ const HAS_COMMIT = 8;
 const scratch = new ByteWriter();
 
 /** The result is valid until the next call. */
-function encodeLock({ record, id, stamp, dueMs, patienceMs, write, commit }: Lock): Uint8Array {
+function encodeLock({ record, id, stamp, since, dueMs, patienceMs, write, commit }: Lock): Uint8Array {
   const out = scratch.reset().varint(dueMs);
   const start = out.beginBytes();
   if (write?.content !== undefined) writeContent(out, write.content);
-  out.endBytes(start).string(record).varint(id).varint(stamp).varint(patienceMs);
+  out.endBytes(start).string(record).varint(id).varint(stamp).varint(since).varint(patienceMs);
   out.u8(
     (write === undefined ? 0 : HAS_WRITE) |
       (write?.sum === undefined ? 0 : HAS_SUM) |
@@ -122,12 +124,13 @@ function encodeLock({ record, id, stamp, dueMs, patienceMs, write, commit }: Loc
 
 function readLock(source: ByteReader): Lock {
   const [dueMs, body, record] = [source.varint(), source.bytes(), source.string()];
-  const [id, stamp, patienceMs] = [source.varint() as Timestamp, source.varint() as Timestamp, source.varint()];
+  const timestamp = () => source.varint() as Timestamp;
+  const [id, stamp, since, patienceMs] = [timestamp(), timestamp(), timestamp(), source.varint()];
   const flags = source.u8();
   const write = (flags & HAS_WRITE) === 0 ? undefined : readWrite(source, flags, body);
   const commit = (flags & HAS_COMMIT) === 0 ? undefined : readCommit(source);
   source.end();
-  return { record, id, stamp, dueMs, patienceMs, write, commit };
+  return { record, id, stamp, since, dueMs, patienceMs, write, commit };
 }
 
 function readWrite(source: ByteReader, flags: number, body: Uint8Array): LockedWrite {

@@ -10,7 +10,8 @@ import type { LinearizableOutcome } from '../linearizable/proposer/key-queues.ts
 import { idempotencyMismatch } from '../linearizable/requests/requests.ts';
 import { errorOf, type Item, inOrderOfRequest, refusalIn } from './items.ts';
 import { backgroundEndMs, claim, finish, type TransactionDeps, unlockAll, unlockRecord } from './records.ts';
-import { deletedMeanwhile, ignoreFailure, levelOf, msUntil, takeStep, together } from './steps.ts';
+import { Renewals } from './renewals.ts';
+import { deletedMeanwhile, ignoreFailure, levelOf, msUntil, type StepRequest, takeStep, together } from './steps.ts';
 
 /** What all attempts of a transaction share. */
 export interface Plan {
@@ -29,12 +30,23 @@ export interface Plan {
   readonly returnsValues: boolean;
 }
 
+/** A wait for other transactions counts as progress for this many patiences, and any other step for one. */
+const WAIT_PATIENCES = 2;
+
+interface LockOptions extends Pick<StepRequest, 'batchSize' | 'waits'> {
+  /** Default: true. */
+  readonly holdsOthers?: boolean;
+}
+
 /** One try at a transaction, with a record of its own: it locks the keys, claims the record, and unlocks the keys. */
 export class Attempt {
   /** For each item that is not blocked: it is locked, refused, or was applied before. */
   readonly outcomes = new Map<Item, LinearizableOutcome>();
   private readonly locks = new Map<Item, Lock>();
+  /** The items whose keys were found locked by older transactions. */
+  private readonly behindOlder = new Set<Item>();
   private readonly record: string;
+  private readonly renewals: Renewals;
   /** Set from the claim on. */
   private stamp: Timestamp | undefined;
 
@@ -49,6 +61,7 @@ export class Attempt {
     const at = partitions.find((one) => proposers.inOrder(view, one)[0] === self) ?? partitions[0];
     invariant(at !== undefined, 'a transaction has items');
     this.record = recordIn(at, view.state.ownership.length, newIdempotencyKey().slice(GENERATED_PREFIX.length));
+    this.renewals = new Renewals(deps, this.record, partitions, patienceMs);
   }
 
   /** Whether a key has the transaction's receipt, which shows that another attempt has committed. */
@@ -64,19 +77,26 @@ export class Attempt {
   }
 
   /**
-   * Locks all keys at once, until each has an outcome, or one has a receipt. It waits for a key only while it holds no
-   * greater one, so there are no deadlocks.
+   * Locks all keys at once, until each has an outcome, or one has a receipt. It waits for younger transactions with
+   * the locks that it has, and for an older one without any. So the oldest never begins again, and nobody deadlocks.
    */
   async lockAll(): Promise<void> {
-    const { deps, plan, outcomes } = this;
+    const { deps, plan, outcomes, behindOlder, renewals, patienceMs } = this;
     const open = (): readonly Item[] => plan.items.filter((item) => !outcomes.has(item));
     while (open().length > 0 && !this.isRepeated) {
-      await this.unlessRepeated(together(deps, open(), (item, batchSize) => this.lock(item, batchSize)));
-      const [blocked] = open();
+      renewals.continueFor(patienceMs);
+      await this.unlessRepeated(together(deps, open(), (item, batchSize) => this.lock(item, { batchSize })));
+      if (open().length > 0 && behindOlder.size === 0 && !this.isRepeated) {
+        renewals.continueFor(WAIT_PATIENCES * patienceMs);
+        await this.unlessRepeated(open().map((item) => this.lock(item, { waits: true })));
+      }
+      const blocked = open().find((item) => behindOlder.has(item));
       if (blocked === undefined || this.isRepeated) return;
-      const greater = plan.items.slice(plan.items.indexOf(blocked) + 1);
+      behindOlder.clear();
+      // A lock whose reply was lost must not be renewed now: the older transaction may be waiting for it.
+      renewals.stop();
       // These unlocks must have ended before the keys are locked again, or the commit could list a lock that they drop.
-      await this.unlessRepeated([this.drop(greater), this.lock(blocked, 'waiting')]);
+      await this.unlessRepeated([this.drop(), this.lock(blocked, { waits: true, holdsOthers: false })]);
     }
   }
 
@@ -89,6 +109,7 @@ export class Attempt {
     for (const item of plan.items) this.requireBucket(item);
     const members = this.mayWrite ? this.held(plan.items.filter(({ isWrite }) => isWrite)) : [];
     this.stamp = Math.min(...[...locks.values()].map(({ stamp }) => stamp)) as Timestamp;
+    this.renewals.continueFor(this.patienceMs);
     return claim(deps, { record, stamp: this.stamp }, { name: plan.name, members }, plan.endMs);
   }
 
@@ -110,6 +131,7 @@ export class Attempt {
       const level = isApplied ? levelOf(deps, 'w', item.bucket) : 'quorum';
       return { bucket: item.bucket, key: item.key, id: this.locks.get(item)?.id, isApplied, level };
     });
+    this.renewals.continueFor(this.patienceMs);
     const outcomes = unlockAll(deps, this.record, unlocks, mayWrite ? plan.endMs : backgroundEndMs(deps));
     const applied = items.flatMap((item, at) => {
       if (unlocks[at]?.isApplied === true) return outcomes[at]?.then((outcome) => [item, outcome] as const) ?? [];
@@ -121,8 +143,9 @@ export class Attempt {
     return results;
   }
 
-  /** Drops the locks of these items. Returns whether that of a write was still there. */
-  async drop(items = this.plan.items): Promise<boolean> {
+  /** Drops all its locks. Returns whether that of a write was still there. */
+  async drop(): Promise<boolean> {
+    const { items } = this.plan;
     const locked = items.filter((item) => this.locks.has(item));
     const unlocks = this.held(locked).map((member) => ({ ...member, isApplied: false }));
     for (const item of items) {
@@ -143,18 +166,23 @@ export class Attempt {
     await Promise.all(unlockAll(deps, record, unlocks, endMs));
   }
 
-  private async lock(item: Item, batchSize: number | 'waiting'): Promise<void> {
+  /** Call it when the attempt is over, however that came about. */
+  end(): void {
+    this.renewals.stop();
+  }
+
+  private async lock(item: Item, { holdsOthers = true, ...options }: LockOptions): Promise<void> {
     const { deps, plan, record, patienceMs } = this;
     const { bucket, key, write, isWrite } = item;
     const { since, sent, returnsValues: returnValue } = plan;
     this.requireBucket(item);
     try {
-      const step = { kind: 'lock', record, lifeMs: msUntil(deps, plan.endMs), patienceMs, since, isWrite } as const;
+      const lifeMs = msUntil(deps, plan.endMs);
+      const step = { kind: 'lock', record, lifeMs, patienceMs, since, isWrite, holdsOthers } as const;
       const request = { bucket, key, step, write, sent, returnValue, level: levelOf(deps, 'w', bucket) };
-      const outcome = await (batchSize === 'waiting'
-        ? takeStep(deps, { ...request, waits: true }, plan.waitEndMs)
-        : takeStep(deps, { ...request, batchSize }, plan.endMs));
+      const outcome = await takeStep(deps, { ...request, ...options }, options.waits ? plan.waitEndMs : plan.endMs);
       if (outcome.verdict === 'mismatch') throw idempotencyMismatch();
+      if (outcome.givesWay === true) this.behindOlder.add(item);
       if (outcome.verdict === 'locked') return;
       this.outcomes.set(item, outcome);
       const lock = outcome.verdict === 'change' || outcome.verdict === 'done' ? lockOf(outcome.current) : undefined;

@@ -27,8 +27,8 @@ export interface Item extends NamedKey {
 }
 
 /**
- * Returns the items in the order of their keys, which is the order in which transactions wait. Each write gets the
- * transaction's name, and a digest of all items as its tag. Errors: bad-parameter, wrong-type.
+ * Returns the items in the order of their keys. Each write gets the transaction's name, and a digest of all items as
+ * its tag. Errors: bad-parameter, wrong-type.
  */
 export function itemsOf(deps: LinearizableDeps, sent: readonly TransactionItem[], name: string): readonly Item[] {
   if (sent.length < 1 || sent.length > TRANSACTION_KEYS_MAX)

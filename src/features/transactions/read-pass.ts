@@ -4,6 +4,7 @@ import { isPaged, totalsOfHead } from '../../core/pages/head.ts';
 import { TRANSACTION_BYTES_MAX } from '../../core/transaction-limits.ts';
 import { decodeVersion, encodeVersion, NO_CONTENT } from '../../core/versions/version.ts';
 import { StoreError } from '../../platform/contracts/errors.ts';
+import { isSameWrite } from '../linearizable/paxos/linearizable-write.ts';
 import type { LinearizableOutcome } from '../linearizable/proposer/key-queues.ts';
 import { type LinearizableDeps, valueIn } from '../linearizable/requests/requests.ts';
 import { errorOf, type Item } from './items.ts';
@@ -17,6 +18,8 @@ export interface ReadPass {
   readonly outcomes: readonly LinearizableOutcome[];
   /** The size of the versions as they have arrived. */
   readonly bytes: number;
+  /** A key was written since the earlier pass. Then the outcomes are incomplete. */
+  readonly hasChanged: boolean;
 }
 
 interface PassOptions {
@@ -27,7 +30,10 @@ interface PassOptions {
   readonly earlier?: ReadPass;
 }
 
-/** Begins no read after a failure. Errors: those of a read; value-too-large. */
+/**
+ * Ends at the first failure or changed key, without waiting for the keys that are locked. Errors: those of a read;
+ * value-too-large.
+ */
 export async function readPass(
   deps: LinearizableDeps,
   items: readonly Item[],
@@ -36,7 +42,7 @@ export async function readPass(
   const outcomes: LinearizableOutcome[] = [];
   const unread = [...items.entries()];
   let [bytes, valueBytes] = [0, 0];
-  const readOn = async (): Promise<void> => {
+  const readOn = async (onChange: () => void): Promise<void> => {
     for (let next = unread.shift(); next !== undefined; next = unread.shift()) {
       const [at, item] = next;
       const outcome = await readKey(deps, item, endMs, !returnsValues).catch((error: unknown) =>
@@ -46,12 +52,15 @@ export async function readPass(
       if (returnsValues) valueBytes += valueBytesIn(outcome);
       requireWithinLimit(valueBytes);
       outcomes[at] = returnsValues ? outcome : withoutValue(outcome);
+      if (earlier !== undefined && !isSameWrite(earlier.outcomes[at]?.current, outcomes[at].current)) onChange();
     }
   };
   const areSmall = earlier !== undefined && earlier.bytes <= TRANSACTION_BYTES_MAX;
-  const readers = items.slice(0, areSmall ? items.length : READS_MAX).map(readOn);
-  await Promise.all(readers).finally(() => unread.splice(0));
-  return { outcomes, bytes };
+  const hasChanged = await new Promise<boolean>((end, fail) => {
+    const readers = items.slice(0, areSmall ? items.length : READS_MAX).map(() => readOn(() => end(true)));
+    Promise.all(readers).then(() => end(false), fail);
+  }).finally(() => unread.splice(0));
+  return { outcomes, bytes, hasChanged };
 }
 
 /** Errors: value-too-large. */

@@ -7,7 +7,7 @@ import { isAbsent } from '../../core/reduction/linearizable.ts';
 import { StoreError } from '../../platform/contracts/errors.ts';
 import type { ItemResult, TransactionRequest } from '../../replication/coordinator/api.ts';
 import { requireView } from '../../replication/coordinator/coordinator-deps.ts';
-import { conditionHolds, isSameWrite } from '../linearizable/paxos/linearizable-write.ts';
+import { conditionHolds } from '../linearizable/paxos/linearizable-write.ts';
 import type { LinearizableOutcome } from '../linearizable/proposer/key-queues.ts';
 import { idempotencyMismatch, requireServing } from '../linearizable/requests/requests.ts';
 import { withUnknownOutcome } from '../linearizable/requests/unknown-outcome.ts';
@@ -29,8 +29,8 @@ export interface TransactionCounts {
 /** What the keys' proposers have replied. */
 type Outcomes = ReadonlyMap<Item, LinearizableOutcome | undefined>;
 
-/** A lock is held for three writes. Its patience doubles with each attempt, up to a share of the default timeout. */
-const PATIENCE = { leastMs: 50, hedgeDelays: 5, share: 1 / 4 };
+/** The silence of its coordinator that a lock outlasts. It doubles with each attempt, up to a share of the timeout. */
+const PATIENCE = { leastMs: 50, hedgeDelays: 5, overdueReplies: 3, share: 1 / 4 };
 /** The rest of the timeout is left for the commit. Otherwise a busy key would go to those who are about to time out. */
 const WAIT_SHARE = 3 / 4;
 /** Receipts with such a name are kept and sought like those with an `Idempotency-Key`, but no client can send it. */
@@ -98,8 +98,7 @@ export class Transaction {
     const earlier = await readPass(deps, items, plan);
     const readAgain = () => readPass(deps, items, { endMs: plan.endMs, returnsValues: false, earlier });
     const first = earlier.outcomes;
-    const second = items.length === 1 ? first : (await readAgain()).outcomes;
-    if (!first.every(({ current }, at) => isSameWrite(current, second[at]?.current))) {
+    if (items.length > 1 && (await readAgain()).hasChanged) {
       const locked = await this.lockAndCommit();
       return items.map((item) => {
         const outcome = locked.get(item);
@@ -133,15 +132,25 @@ export class Transaction {
   /** Makes attempts until one wins its record, or finds a receipt. Returns the unlocks of writes, or else the locks. */
   private async lockAndCommit(): Promise<Outcomes> {
     const { deps, plan, counts } = this;
-    const { leastMs, hedgeDelays, share } = PATIENCE;
-    for (let wantedMs = Math.max(leastMs, hedgeDelays * deps.proposers.hedgeDelays.step.delayMs); ; wantedMs *= 2) {
+    const { share } = PATIENCE;
+    for (let wantedMs = this.firstPatienceMs(); ; wantedMs *= 2) {
       // The request's own timeout must not count: other requests have to outlast the lock of a dead coordinator.
       const attempt = new Attempt(deps, plan, Math.ceil(Math.min(wantedMs, share * deps.requestMs)));
       counts.attempts++;
-      const outcomes = await this.tryOnce(attempt);
+      const outcomes = await this.tryOnce(attempt).finally(() => attempt.end());
       if (outcomes !== undefined) return outcomes;
       counts.aborted++;
     }
+  }
+
+  /** The hedge delay adapts only after many steps, so the links count too. */
+  private firstPatienceMs(): number {
+    const { self, proposers, partitionOf } = this.deps;
+    const { leastMs, hedgeDelays, overdueReplies } = PATIENCE;
+    const [first] = this.plan.items;
+    invariant(first !== undefined, 'a transaction has items');
+    const overdueMs = proposers.overdueAfterMs(requireView(this.deps), partitionOf(first.stored), self);
+    return Math.max(leastMs, hedgeDelays * proposers.hedgeDelays.step.delayMs, overdueReplies * overdueMs);
   }
 
   /** Undefined if another request has claimed the record first. */

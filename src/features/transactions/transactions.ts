@@ -26,13 +26,16 @@ import { resultOfRead } from '../linearizable/requests/requests.ts';
 import { errorOf } from './items.ts';
 import { requireWithinLimit, valueBytesIn } from './read-pass.ts';
 import { settle, type TransactionDeps } from './records.ts';
+import { RENEW_LOCKS, renewalHandler } from './renewals.ts';
 import { ignoreFailure, type NamedKey } from './steps.ts';
 import { Transaction, type TransactionCounts } from './transaction.ts';
 
 export class Transactions {
   readonly counts: TransactionCounts = { attempts: 0, aborted: 0, settled: 0 };
 
-  constructor(private readonly deps: TransactionDeps) {}
+  constructor(private readonly deps: TransactionDeps) {
+    deps.calls.listen(RENEW_LOCKS, renewalHandler(deps));
+  }
 
   async transact(request: TransactionRequest): Promise<TransactionResult> {
     this.requireReady(request.items);

@@ -95,7 +95,7 @@ it('64 callers on 10,000 accounts have no timeout, and under 1 % of their attemp
 
 it('64 callers on 10 accounts neither deadlock nor fail', async () => {
   const all = await cluster.settle(callers(64, 2000, randomTransfers(10)));
-  expect(total(all, 'failed')).toBe(0);
+  expect([total(all, 'failed'), counted('aborted')]).toEqual([0, 0]);
   const balances = await cluster.texts('n1', ...Array.from({ length: 10 }, (_, account) => `left/${account}`));
   expect(sum(balances.map(Number))).toBe(0);
 });

@@ -153,34 +153,59 @@ describe('with five nodes', () => {
   const stepFor = (path: string) => (text: string) => text.includes(path.replace('/', '\0'));
   const isClaim = (text: string): boolean => text.includes('#transactions');
 
-  it('the patience of a transaction with a long timeout ends so that others wait under 750 ms', async () => {
+  it.each([
+    ['frozen', 250, 750],
+    ['stuck', 250, 1250],
+  ])('a %s coordinator with a long timeout holds others for under %d ms, and later %d', async (how, firstMs, anyMs) => {
     const items = paths.map((path) => add(path, 1));
-    holdSteps(isClaim);
+    let release = holdSteps(isClaim);
     void cluster.begin('n1', items, { timeoutMs: 30_000 });
     // Each attempt is aborted before its claim arrives.
     for (let attempt = 0; attempt < 6; attempt++) {
       await cluster.untilLocked(items);
-      const release = holdSteps(isClaim);
+      if (how === 'frozen') cluster.pause('n1');
       const [, tookMs] = await timed(cluster.texts('n2', paths[0]));
-      expect(tookMs).toBeLessThan(750);
-      delayLinks(cluster, () => 1);
+      expect(tookMs).toBeLessThan(attempt === 0 ? firstMs : anyMs);
+      if (how === 'frozen') cluster.resume('n1');
       release();
       await cluster.until(() => aborted('n1') > attempt, 'the next attempt');
-      holdSteps(isClaim);
+      release = holdSteps(isClaim);
     }
   });
 
-  it('a coordinator that is slower than its first patience gets a busy key', async () => {
-    delayLinks(cluster, (from, to) => (from === 'n1' || to === 'n1' ? 90 : 1));
+  it.each([
+    ['is not aborted while each step takes less than twice its patience', 70, false],
+    ['doubles its patience if a step takes longer', 150, true],
+  ])('a distant coordinator gets a busy key, and %s', async (_, oneWayMs, isAborted) => {
+    delayLinks(cluster, (from, to) => (from === 'n1' || to === 'n1' ? oneWayMs : 1));
     let isOver = false;
     const others = (async () => {
       while (!isOver) await cluster.begin('n2', [add(paths[0], 10)]);
     })();
-    await cluster.transact('n1', [add(paths[0], 1), add(paths[1], 1)], { timeoutMs: 5000 });
+    await cluster.transact('n1', [add(paths[0], 1), add(paths[1], 1)], { timeoutMs: 8000 });
     isOver = true;
     await cluster.settle(others);
-    expect(aborted('n1')).toBeGreaterThan(0);
+    expect(aborted('n1') > 0).toBe(isAborted);
     expect(await cluster.texts('n3', ...paths)).toEqual([expect.stringMatching(/1$/), '1']);
+  });
+
+  it('a transaction that waits for a lock which cannot be settled does not hold its other keys', async () => {
+    const sendLock = holdSteps(stepFor(paths[1]));
+    void cluster.begin('n1', [add(paths[0], 1), add(paths[1], 1)], { timeoutMs: 30_000 });
+    await cluster.pass(2);
+    // The younger transaction takes the second key, and no claim of its record arrives.
+    void cluster.begin('n2', [add(paths[1], 1)], { timeoutMs: 30_000 });
+    await cluster.untilLocked([add(paths[1], 1)]);
+    const record = cluster.lockOf(paths[1])?.record ?? '';
+    const { loses } = cluster;
+    cluster.loses = (from, to, message) =>
+      Buffer.from(message).includes(`#transactions\0${record}`) || loses(from, to, message);
+    sendLock();
+    await cluster.pass(30);
+    const [, tookMs] = await timed(cluster.texts('n3', paths[0]));
+    expect(tookMs).toBeGreaterThan(200);
+    expect(tookMs).toBeLessThan(400);
+    expect(cluster.lockOf(paths[1])?.record).toBe(record);
   });
 
   it('a claim that comes after a blocked request has aborted the attempt commits nothing of it', async () => {
@@ -207,7 +232,7 @@ describe('with five nodes', () => {
   it('a late copy of the release of a key does not drop the lock that follows it', async () => {
     const blocker = cluster.begin('n2', [add(paths[0], 10)]);
     await cluster.untilLocked([add(paths[0], 10)]);
-    // It locks the greater key, releases that to wait for the other, and locks it again.
+    // It locks the free key, releases that to wait for the older transaction, and locks it again.
     const sendCopies = holdSteps(stepFor(paths[1]), true);
     const items = paths.map((path) => add(path, 1));
     const result = cluster.begin('n1', items);

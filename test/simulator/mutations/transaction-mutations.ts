@@ -7,6 +7,7 @@ const STEPS = 'features/linearizable/paxos/lock-steps.js';
 const PROPOSER = 'features/linearizable/paxos/proposer.js';
 const CHAIN = 'features/linearizable/paxos/version-chain.js';
 const WRITE = 'features/linearizable/paxos/linearizable-write.js';
+const RENEWALS = 'features/transactions/renewals.js';
 const QUEUES = 'features/linearizable/proposer/lock-queues.js';
 
 const SERIALIZABILITY = { checkers: ['agreement'], features: ['transactions'], seedsMax: 8 } as const;
@@ -54,8 +55,8 @@ export const TRANSACTION_MUTATIONS: readonly Mutation[] = [
     name: 'the lock of a transaction changes the ETag',
     rule: 'only-unlock-changes',
     file: PROPOSER,
-    find: 'const { record, patienceMs, lifeMs, isWrite } = step;',
-    replace: `const { record, patienceMs, lifeMs, isWrite } = step;
+    find: 'const { record, since, patienceMs, lifeMs, isWrite } = step;',
+    replace: `const { record, since, patienceMs, lifeMs, isWrite } = step;
       if (!isAbsent(chain.current)) chain.write({ ...write, idempotencyKey: record }, origin);`,
     test: STEP_TESTS,
   },
@@ -129,8 +130,8 @@ export const TRANSACTION_MUTATIONS: readonly Mutation[] = [
     name: 'a read of several keys, as a transaction, reads them once',
     rule: 'record-decides',
     file: TRANSACTION,
-    find: 'items.length === 1 ? first : (await readAgain()).outcomes',
-    replace: 'first',
+    find: '(await readAgain()).hasChanged',
+    replace: 'false',
     test: 'test/integration/transactions/transactions.test.ts',
   },
   {
@@ -219,8 +220,8 @@ export const TRANSACTION_MUTATIONS: readonly Mutation[] = [
     name: 'a blocked request aborts a transaction at once',
     rule: 'bounded-locks',
     file: QUEUES,
-    find: 'lock?.patienceMs ?? 0',
-    replace: '0',
+    find: 'this.settleAfter(lock.patienceMs,',
+    replace: 'this.settleAfter(0,',
     test: CONTENTION,
   },
   {
@@ -230,6 +231,30 @@ export const TRANSACTION_MUTATIONS: readonly Mutation[] = [
     find: 'this.deps.settle(key, lock)',
     replace: 'Promise.resolve()',
     test: COORDINATORS,
+  },
+  {
+    name: 'a transaction does not renew its locks',
+    rule: 'bounded-locks',
+    file: RENEWALS,
+    find: 'this.send();',
+    replace: '',
+    test: COORDINATORS,
+  },
+  {
+    name: 'a transaction that is stuck renews its locks',
+    rule: 'bounded-locks',
+    file: RENEWALS,
+    find: 'clock.monotonicMs() > this.endMs',
+    replace: 'false',
+    test: COORDINATORS,
+  },
+  {
+    name: 'a transaction keeps its keys while it waits for an older one',
+    rule: 'bounded-locks',
+    file: STEPS,
+    find: '!step.holdsOthers',
+    replace: 'true',
+    test: STEP_TESTS,
   },
   {
     name: 'the youngest transaction gets a busy key first',

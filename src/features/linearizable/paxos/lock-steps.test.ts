@@ -8,12 +8,20 @@ import { asIfApplied, lockOf } from '../../../core/versions/lock.ts';
 import { decodeVersion } from '../../../core/versions/version.ts';
 import { NO_BALLOT } from './ballot.ts';
 import { type LinearizableWrite, lastWrittenOf, writeDotOf } from './linearizable-write.ts';
-import { type LockStep, readStep, writeStep } from './lock-steps.ts';
+import { type LockStep, mustGiveWay, readStep, writeStep } from './lock-steps.ts';
 import { Proposer } from './proposer.ts';
 
 const at = (timestamp: number) => timestamp as Timestamp;
 const OLD = versionBy(put('old'), ballot(5));
-const LOCK = { kind: 'lock', record: 'r', lifeMs: 2000, patienceMs: 50, since: at(7), isWrite: true } as const;
+const LOCK = {
+  kind: 'lock',
+  record: 'r',
+  lifeMs: 2000,
+  patienceMs: 50,
+  since: at(7),
+  isWrite: true,
+  holdsOthers: true,
+} as const;
 const ABORT = { kind: 'claim', record: 'r', lifeMs: 2000, stamp: at(7), commit: undefined } as const;
 const COMMIT = { ...ABORT, commit: { name: 'new', members: [{ bucket: 'b', key: 'k', id: at(10) }] } };
 const unlock = (id: number, isApplied: boolean) => ({ kind: 'unlock', record: 'r', id: at(id), isApplied }) as const;
@@ -46,6 +54,18 @@ describe('a lock', () => {
   it('blocks writes and other locks, but not a copy of itself', () => {
     const writes = [put('other'), lock({ record: 'other' }), lock()];
     expect(writes.map((write) => round(20, locked, write).verdict)).toEqual(['locked', 'locked', 'done']);
+  });
+
+  it('makes a younger transaction give way if that holds other keys, and one of two of the same age', () => {
+    const steps = [
+      { since: at(8) },
+      { record: 's' },
+      { since: at(8), holdsOthers: false },
+      { since: at(6) },
+      { record: 'q' },
+    ];
+    const givesWay = steps.map((more) => mustGiveWay({ ...LOCK, ...more }, lockOf(locked)));
+    expect(givesWay).toEqual([true, true, false, false, false]);
   });
 
   it('leaves the old value and its ETag if it is dropped', () => {

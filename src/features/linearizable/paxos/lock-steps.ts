@@ -6,7 +6,7 @@ import { type ByteReader, type ByteWriter, DecodeError } from '../../../core/byt
 import type { Sibling } from '../../../core/causality/sibling-list.ts';
 import type { Timestamp } from '../../../core/causality/timestamp.ts';
 import { writtenTimestampOf } from '../../../core/versions/encoded-version.ts';
-import { type Commit, hasLock, lockOf, readCommit, writeCommit } from '../../../core/versions/lock.ts';
+import { type Commit, hasLock, type Lock, lockOf, readCommit, writeCommit } from '../../../core/versions/lock.ts';
 import { receiptsIn } from './linearizable-receipts.ts';
 
 export type LockStep = TakeLock | Unlock | Claim | Recall;
@@ -22,6 +22,8 @@ export interface TakeLock {
   readonly since: Timestamp;
   /** False for a check or a read: then only the condition counts. */
   readonly isWrite: boolean;
+  /** The attempt may hold other keys meanwhile, so it must not wait for an older transaction. */
+  readonly holdsOthers: boolean;
 }
 
 interface Unlock {
@@ -71,6 +73,15 @@ export function turnOf(step: LockStep | undefined): number {
   return step?.kind === 'unlock' ? 0 : 1;
 }
 
+/**
+ * Whether the step's attempt must release its keys before it waits for this lock. So whoever holds a key waits only for
+ * younger transactions, and there are no deadlocks (*wait-die*: Rosenkrantz, Stearns and Lewis, TODS 1978).
+ */
+export function mustGiveWay(step: LockStep | undefined, lock: Lock | undefined): boolean {
+  if (step?.kind !== 'lock' || !step.holdsOthers || lock === undefined) return false;
+  return lock.since === step.since ? lock.record < step.record : lock.since < step.since;
+}
+
 /** The index of a kind is its number in messages between nodes. */
 const KINDS = ['none', 'lock', 'unlock', 'claim', 'recall'] as const;
 
@@ -79,9 +90,10 @@ export function writeStep(out: ByteWriter, step: LockStep | undefined): void {
   if (step === undefined || step.kind === 'recall') return;
   out.string(step.record);
   if (step.kind === 'unlock') out.varint(step.id ?? 0).u8(Number(step.isApplied));
-  else if (step.kind === 'lock')
-    out.varint(step.lifeMs).varint(step.patienceMs).varint(step.since).u8(Number(step.isWrite));
-  else {
+  else if (step.kind === 'lock') {
+    out.varint(step.lifeMs).varint(step.patienceMs).varint(step.since);
+    out.u8(Number(step.isWrite)).u8(Number(step.holdsOthers));
+  } else {
     out.varint(step.lifeMs).varint(step.stamp);
     out.u8(Number(step.commit !== undefined));
     if (step.commit !== undefined) writeCommit(out, step.commit);
@@ -96,9 +108,18 @@ export function readStep(source: ByteReader): LockStep | undefined {
   if (kind === 'recall') return { kind };
   const record = source.string();
   const timestamp = () => source.varint() as Timestamp;
-  if (kind === 'unlock') return { kind, record, id: timestamp() || undefined, isApplied: source.u8() === 1 };
+  const flag = () => source.u8() === 1;
+  if (kind === 'unlock') return { kind, record, id: timestamp() || undefined, isApplied: flag() };
   const lifeMs = source.varint();
   if (kind === 'lock')
-    return { kind, record, lifeMs, patienceMs: source.varint(), since: timestamp(), isWrite: source.u8() === 1 };
-  return { kind, record, lifeMs, stamp: timestamp(), commit: source.u8() === 1 ? readCommit(source) : undefined };
+    return {
+      kind,
+      record,
+      lifeMs,
+      patienceMs: source.varint(),
+      since: timestamp(),
+      isWrite: flag(),
+      holdsOthers: flag(),
+    };
+  return { kind, record, lifeMs, stamp: timestamp(), commit: flag() ? readCommit(source) : undefined };
 }

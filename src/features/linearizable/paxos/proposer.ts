@@ -375,9 +375,10 @@ export class Proposer<N> {
     invariant(step.kind !== 'recall' && origin !== undefined, 'the step changes the key, and has an origin');
     if (step.kind === 'unlock') return chain.unlock(step.isApplied);
     if (step.kind === 'claim') return this.claim(chain, step, write);
-    const { record, patienceMs, lifeMs, isWrite } = step;
+    const { record, since, patienceMs, lifeMs, isWrite } = step;
+    const locked = isWrite ? lockedWriteOf(write) : undefined;
     // Unlike a timestamp of the coordinator's own, the origin is known not to come from a wrong clock.
-    return chain.lock({ record, stamp: origin, patienceMs, write: isWrite ? lockedWriteOf(write) : undefined }, lifeMs);
+    return chain.lock({ record, stamp: origin, since, patienceMs, write: locked }, lifeMs);
   }
 
   /** The record's tombstone marks it as claimed. It is stored even if the commit is refused (rule aborts-stay). */
@@ -385,7 +386,7 @@ export class Proposer<N> {
     const mayHaveAborted = this.past.isBehindHorizon(stamp, chain.origins);
     const aborted = chain.write(tombstone, stamp);
     if (commit === undefined || mayHaveAborted) return aborted;
-    return chain.lock({ record, stamp, patienceMs: 0, commit }, lifeMs);
+    return chain.lock({ record, stamp, since: stamp, patienceMs: 0, commit }, lifeMs);
   }
 
   private get hasPatches(): boolean {

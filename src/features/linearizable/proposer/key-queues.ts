@@ -143,6 +143,8 @@ export interface LinearizableOutcome {
   readonly isCancelled?: boolean | undefined;
   /** Set by another node, which may leave the value out of `current`: see {@link hasLargeValue}. */
   readonly isLarge?: boolean | undefined;
+  /** With the verdict `locked`: an older transaction has the key, and this step must not wait for that. */
+  readonly givesWay?: boolean | undefined;
   readonly quorum: QuorumReport;
 }
 

@@ -125,6 +125,7 @@ const IS_FLUSHED = 1;
 const IS_CANCELLED = 2;
 /** A patch has met a large value. */
 const IS_LARGE = 4;
+const GIVES_WAY = 8;
 
 const IS_WRITE = 1;
 const IS_DELETE = 2;
@@ -269,10 +270,11 @@ function writeProposerReply(out: ByteWriter, view: MembershipView, outcome: Prop
   // The client of a conditional piece needs its ETag, and its reply only if it was refused.
   const needsVersion = isConditionalPiece(write) && verdict !== 'unneeded';
   const reply = outcome.reply?.length === 0 || needsVersion ? undefined : outcome.reply;
+  const givesWay = outcome.givesWay === true ? GIVES_WAY : 0;
   out
     .u8(reply === undefined ? DONE : DONE_WITH_REPLY)
     .u8(VERDICTS.indexOf(verdict))
-    .u8(IS_FLUSHED | cancelled | (isPatchReply && hasLargeValue(outcome) ? IS_LARGE : 0));
+    .u8(IS_FLUSHED | cancelled | givesWay | (isPatchReply && hasLargeValue(outcome) ? IS_LARGE : 0));
   writeTimings(out.varint(quorum.required).varint(quorum.owners), view, quorum);
   // An update's reply makes the version unnecessary.
   if (reply !== undefined) out.raw(reply);
@@ -311,5 +313,5 @@ function readProposerReply(source: ByteReader, view: MembershipView): ProposerRe
   if (kind === DONE_WITH_REPLY)
     return { verdict, current: undefined, quorum, isCancelled, isLarge, reply: Uint8Array.from(source.rest()) };
   const current = source.remaining === 0 ? undefined : { dot: readDot(source), version: Buffer.from(source.rest()) };
-  return { verdict, current, quorum, isCancelled, isLarge };
+  return { verdict, current, quorum, isCancelled, isLarge, givesWay: (flags & GIVES_WAY) !== 0 };
 }

@@ -108,6 +108,7 @@ export function enqueueRequest(
   listener: OutcomeListener<ProposerReply>,
 ): QueuedRequest {
   const queued = new QueuedRequest(deps.clock, task, listener);
+  if (deps.lockQueues.rejoin(queued)) return queued;
   const isUnlock = task.write?.step?.kind === 'unlock';
   enqueueAll(deps, isUnlock ? [queued, ...deps.lockQueues.takeNext(task.key)] : [queued]);
   return queued;

@@ -81,6 +81,8 @@ export interface LockWaiting {
   leftMs(): number;
   /** How long the owner may take for an attempt that does not wait. */
   usualMs(owner: NodeId): number;
+  /** An earlier request has found the key locked, so even the first attempt waits. */
+  readonly isLocked: boolean;
 }
 
 type State =
@@ -99,7 +101,7 @@ const NOTHING: readonly never[] = [];
 const NO_RESPONSE = 'the coordinating node has not responded in time';
 /** A new origin comes from the proposer that has rejected the old one, so one is nearly always enough. */
 export const RENEWALS_MAX = 8;
-/** A frozen proposer is noticed only after the wait, so that is short. But each one costs a message and a read. */
+/** A frozen proposer is noticed only after the wait, so that is short where the links allow. But each one costs a message and a read. */
 const WAIT_MS = { first: 50, later: 100 };
 
 export class RequestMachine implements Machine<RequestMessage, RequestReply, RequestResult> {
@@ -123,12 +125,13 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
   private hedgeCount = 0;
   private renewals = 0;
   /** How many attempts have found the key locked. */
-  private lockedCount = 0;
+  private lockedCount: number;
 
   constructor(private readonly options: RequestOptions) {
     const { fastRead: read } = options;
     this.state = read === undefined ? FORWARDING : { kind: 'reading', read };
     this.origin = options.origin;
+    this.lockedCount = options.waiting?.isLocked === true ? 1 : 0;
   }
 
   step(event: Event): Effects {
@@ -208,7 +211,7 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
 
   /** The attempt has had no effect. Only the latest one is repeated, or two proposers would race for the free key. */
   private onLocked(outcome: LinearizableOutcome, { to }: Attempt, position: number): Effects {
-    if (this.options.waiting === undefined) return this.respond(outcome);
+    if (this.options.waiting === undefined || outcome.givesWay === true) return this.respond(outcome);
     this.lockedCount++;
     this.tried = this.tried.filter((owner) => owner !== to);
     return position < this.inFlight.length ? NO_EFFECTS : this.tryNext();
@@ -289,7 +292,7 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
     const to = untried.find((owner) => !late.includes(owner)) ?? untried[0];
     if (to === undefined) return undefined;
     const attempt: Attempt = { kind: 'attempt', to, origin: this.origin, isHedge: this.mayBeApplied };
-    const message = this.lockedCount === 0 ? attempt : { ...attempt, waitMs: this.nextWaitMs() };
+    const message = this.lockedCount === 0 ? attempt : { ...attempt, waitMs: this.nextWaitMs(to) };
     this.tried = [...tried, to];
     this.inFlight = [...this.inFlight, message];
     const send = { kind: 'send', to, message } as const;
@@ -297,9 +300,14 @@ export class RequestMachine implements Machine<RequestMessage, RequestReply, Req
   }
 
   /** The last wait takes all the time that is left: only the proposer can tell that a timeout has changed nothing. */
-  private nextWaitMs(): number {
-    const waitMs = this.lockedCount === 1 ? WAIT_MS.first : WAIT_MS.later;
-    const leftMs = Math.max(1, Math.ceil(this.options.waiting?.leftMs() ?? 0));
+  private nextWaitMs(to: NodeId): number {
+    const { waiting } = this.options;
+    // Between two waits a request has no place in the queue. On slow links, short waits would let it miss most turns.
+    const waitMs = Math.max(
+      this.lockedCount === 1 ? WAIT_MS.first : WAIT_MS.later,
+      Math.ceil(waiting?.usualMs(to) ?? 0),
+    );
+    const leftMs = Math.max(1, Math.ceil(waiting?.leftMs() ?? 0));
     return leftMs < 2 * waitMs ? leftMs : waitMs;
   }
 

@@ -323,6 +323,8 @@ export function coordinate(
   const waiting = {
     leftMs: () => startedMs + request.timeoutMs - clock.monotonicMs(),
     usualMs: (owner: NodeId) => Math.max(hedgeDelay.delayMs, attempts.patienceMs(owner)),
+    // A transaction waits only for keys that it has tried to lock without waiting.
+    isLocked: write?.step?.kind === 'lock',
   };
   const machine = new RequestMachine({
     write,
