@@ -52,6 +52,7 @@ export const STAGES: readonly Stage[] = [
     steps: [
       '--runs 140',
       '--runs 270 --dense',
+      '--runs 100 --transactions',
       '--runs 30 --bad-node',
       '--runs 10 --collections',
       '--runs 10 --with chains',

@@ -32,6 +32,7 @@ export const USAGE = `usage: npm run simulate -- [options]
   --retries     draw only the dense runs with abandoned operations on counters, sets and maps
   --bad-node    draw runs with one bad node, in which the clients of the others must not wait for it
   --rollbacks   draw runs in which all data folders, or those of a majority, are put back from copies
+  --transactions draw short runs of transactions alone, with all kinds of faults that end soon
   --with A,B    switch these workloads and faults on; if a workload is named, the other workloads are off
   --collections the same as --with collections
   --runs K      how many seeds to run (default: 1000, or no limit with --minutes)
@@ -69,7 +70,14 @@ export function parseOptions(args: readonly string[], cores: number, isCi: boole
   }
 }
 
-const KINDS = ['dense', 'races', 'retries', 'bad-node', 'rollbacks'] as const satisfies readonly PlanKind[];
+const KINDS = [
+  'dense',
+  'races',
+  'retries',
+  'bad-node',
+  'rollbacks',
+  'transactions',
+] as const satisfies readonly PlanKind[];
 const text = { type: 'string' } as const;
 const NUMBERS = {
   seed: { least: 0, most: SEED_MAX, isWhole: true },
@@ -87,6 +95,7 @@ const OPTIONS = {
   retries: { type: 'boolean' },
   'bad-node': { type: 'boolean' },
   rollbacks: { type: 'boolean' },
+  transactions: { type: 'boolean' },
   collections: { type: 'boolean' },
 } as const;
 

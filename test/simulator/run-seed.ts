@@ -35,9 +35,9 @@ import {
 } from './checkers/writes.ts';
 import { operationsOf, type Plan } from './planning/plan.ts';
 import { type Draw, planOf } from './planning/plan-kinds.ts';
-import { Simulation, textOf, type Violation } from './simulation.ts';
+import { Simulation, type Violation } from './simulation.ts';
 import { Tally } from './totals.ts';
-import type { Trace } from './trace.ts';
+import { type Trace, textOf } from './trace.ts';
 import { RollbackRun } from './workloads/rollbacks/rollback-run.ts';
 
 export interface RunResult {

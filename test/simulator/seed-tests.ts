@@ -33,7 +33,7 @@ const KINDS = {
   dense: { title: 'racing writes keep their promises', job: { kind: 'dense' } },
   badNode: { title: 'one bad node delays no other', job: { kind: 'bad-node' } },
   rollbacks: { title: 'folders that go back lose no later write', job: { kind: 'rollbacks' } },
-  transactions: { title: 'transactions are strictly serializable', job: { features: ['transactions'] } },
+  transactions: { title: 'transactions are strictly serializable', job: { kind: 'transactions' } },
   collections: { title: 'large collections stay whole', job: { features: ['collections'] } },
 } as const satisfies Record<string, { title: string; job: Partial<Job> }>;
 

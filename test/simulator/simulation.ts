@@ -40,7 +40,7 @@ import { committedStates, storedState } from './planning/operation-coverage.ts';
 import type { Plan } from './planning/plan.ts';
 import { Stopwatch } from './stopwatch.ts';
 import type { Tally } from './totals.ts';
-import { messageKind, type Trace } from './trace.ts';
+import { messageKind, type Trace, textOf } from './trace.ts';
 import { Backups } from './workloads/backups/backups.ts';
 import { Marks } from './workloads/backups/marks.ts';
 import { Churn } from './workloads/churn.ts';
@@ -119,10 +119,12 @@ export class Simulation {
   readonly buckets: SpecialBuckets;
   readonly dataTypes: DataTypes;
   readonly linearizable: LinearizableKeys;
+  readonly transacting: TransactingClients;
   readonly collections: LargeCollections;
   readonly racing: RacingClients;
   readonly retrying: RetryingClients;
   readonly churn: Churn;
+  readonly backups: Backups;
   readonly workloads: readonly Workload[];
   readonly feeds: FeedReaders;
   readonly moments: Moments;
@@ -196,21 +198,23 @@ export class Simulation {
     this.buckets = new SpecialBuckets(this, plan.bucketOperations ?? []);
     this.dataTypes = new DataTypes(this, plan.typedOperations ?? []);
     this.linearizable = new LinearizableKeys(this, plan.agreedOperations ?? []);
+    this.transacting = new TransactingClients(this);
     this.collections = new LargeCollections(this, plan.collectionOperations ?? []);
     this.racing = new RacingClients(this, plan.racingOperations ?? []);
     this.retrying = new RetryingClients(this, plan.retriedOperations ?? []);
     this.churn = new Churn(this, plan.waves ?? []);
+    this.backups = new Backups(this);
     this.workloads = [
       ...settingsWorkloads(this),
       this.buckets,
       this.dataTypes,
       this.linearizable,
-      new TransactingClients(this),
+      this.transacting,
       this.collections,
       this.racing,
       this.retrying,
       this.churn,
-      new Backups(this),
+      this.backups,
       new RedisClients(this),
     ];
     this.feeds = new FeedReaders(this);
@@ -371,7 +375,7 @@ export class Simulation {
     // A node hears of a change of owners only after the late messages before it.
     await this.until(REQUEST_MS_MAX, () => isStateEverywhere(this));
     await this.converge();
-    await this.retrying.finish();
+    for (const workload of [this.retrying, this.transacting, this.backups]) await workload.finish();
   }
 
   private async probeAndRest(atRest: () => void): Promise<void> {
@@ -596,8 +600,4 @@ export class Simulation {
   get healed(): boolean {
     return this.isHealed;
   }
-}
-
-export function textOf(error: unknown): string {
-  return error instanceof Error ? (error.stack ?? error.message) : String(error);
 }

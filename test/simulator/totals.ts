@@ -152,6 +152,19 @@ const REQUIRED_CHECKERS: readonly string[] = [
   'strict quorum',
 ];
 
+const TRANSACTION_STATES: readonly string[] = [
+  judgedBy('cuts'),
+  'a transaction was committed',
+  'a transaction ended with precondition-failed',
+  'a transaction ended with not-ready',
+  'a key of transactions was patched',
+  'a coordinator was struck at its commit',
+  'the retry of a transaction got its results',
+  'several keys were read at one moment',
+  'a feed showed a key of a transaction',
+  'a cut had a transaction',
+];
+
 /** What a long run must have met: a state that it never reaches is a state about which it proves nothing. */
 export const REQUIRED_STATES: readonly string[] = [
   ...REQUIRED_CHECKERS.map(judgedBy),
@@ -238,12 +251,7 @@ export const REQUIRED_STATES: readonly string[] = [
   'a patch was refused: patch-failed',
   'a patch was refused: not-found',
   'the retry of a patch returned no value',
-  'a transaction was committed',
-  'a transaction ended with precondition-failed',
-  'a transaction ended with not-ready',
-  'the retry of a transaction got its results',
-  'several keys were read at one moment',
-  'a feed showed a key of a transaction',
+  ...TRANSACTION_STATES,
   ...['no', 'a growing', 'a complete'].map((kind) => `a listing had ${kind} index`),
   'a hint was pruned',
   'a fallback changed a data type',
@@ -333,6 +341,20 @@ const REQUIRED_ROLLBACK_STATES: readonly string[] = [
   'log: metadata snapshot installed',
 ];
 
+const REQUIRED_TRANSACTION_STATES: readonly string[] = [
+  ...TRANSACTION_STATES,
+  ...['agreement', 'locks', 'backups'].map(judgedBy),
+  'a transaction ended with disk-full',
+  'a result of a transaction was lost with its bucket',
+  'a transaction was committed after an upgrade',
+  'a listing showed keys of transactions',
+  'a cut lacked a node',
+  'crash: power cut',
+  'a folder was emptied',
+  'a move began',
+  'a node was let in',
+];
+
 const REQUIRED: Readonly<Record<PlanKind, readonly string[]>> = {
   ordinary: REQUIRED_STATES,
   dense: [...REQUIRED_RACE_STATES, ...REQUIRED_RETRY_STATES],
@@ -340,6 +362,7 @@ const REQUIRED: Readonly<Record<PlanKind, readonly string[]>> = {
   retries: REQUIRED_RETRY_STATES,
   'bad-node': REQUIRED_BAD_NODE_STATES,
   rollbacks: REQUIRED_ROLLBACK_STATES,
+  transactions: REQUIRED_TRANSACTION_STATES,
 };
 
 /** The required states that a run which is long enough never reached. */

@@ -88,3 +88,7 @@ export function messageKind(bytes: Uint8Array): MessageKind | undefined {
 function methodName(number: number): string {
   return METHODS.get(number) ?? `method ${number}`;
 }
+
+export function textOf(error: unknown): string {
+  return error instanceof Error ? (error.stack ?? error.message) : String(error);
+}

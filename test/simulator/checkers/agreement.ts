@@ -25,7 +25,6 @@ import { simplified } from '../linearizability/simplified-history.ts';
 import { transactedKeys } from '../linearizability/transacted-keys.ts';
 import type { Simulation } from '../simulation.ts';
 import type { RegisterCall } from '../workloads/clients.ts';
-import { TransactingClients } from '../workloads/transactions/transacting-clients.ts';
 import type { Machine } from '../world/machine.ts';
 
 /** Changes of a bucket's properties and fresh reads of them are linearizable, whoever leads and whatever is lost. */
@@ -87,8 +86,7 @@ export function checkLinearizableKeys(simulation: Simulation): void {
   const { linearizable, tally } = simulation;
   checkEachKey(simulation, boundedCounter, linearizable.counters.history);
   checkEachKey(simulation, patchedDocument, linearizable.documents.history);
-  for (const workload of simulation.workloads)
-    if (workload instanceof TransactingClients) checkEachKey(simulation, transactedKeys, workload.history);
+  checkEachKey(simulation, transactedKeys, simulation.transacting.history);
   for (const history of linearizable.histories) {
     tally.judged('agreement', history.length);
     const problem = problemOfKey(history);

@@ -38,6 +38,7 @@ it.each<readonly [string, boolean, readonly Call[]]>([
       [read(1), 3, 4, [null]],
     ],
   ],
+  ['a patch of a missing key', false, [[write(1, { key: 0, change: { patch: 5 } }), 0, 1, []]]],
   [
     'a stale read',
     false,

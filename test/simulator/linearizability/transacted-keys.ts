@@ -6,18 +6,23 @@ import type { Model } from './model.ts';
 
 export interface ModelItem {
   readonly key: number;
-  readonly change: 'check' | 'delete' | { readonly put: number; readonly expires?: boolean } | { readonly add: number };
+  readonly change:
+    | 'check'
+    | 'delete'
+    | { readonly put: number; readonly expires?: boolean }
+    | { readonly add: number }
+    | { readonly patch: number };
   /** A number is the id of the write whose `ETag` the value must have. */
   readonly when?: 'absent' | 'present' | number | undefined;
 }
 
 export type TransactionInput =
-  /** Counters must not fall below 0. */
+  /** Counters must not fall below 0. A patch replaces a value that is there, and keeps its expiry. */
   | { readonly kind: 'write'; readonly id: number; readonly items: readonly ModelItem[] }
   /** One attempt at the write with this id. A later one may still apply it. */
   | { readonly kind: 'refusal'; readonly id: number; readonly item: ModelItem }
   | { readonly kind: 'read'; readonly keys: readonly number[] }
-  /** Of the value that this write has put, even if increments have followed. */
+  /** Of the value that this write has put, even if increments or patches have followed. */
   | { readonly kind: 'expire'; readonly id: number; readonly key: number };
 
 /** What a read has found, or the sums that the increments of a write have left. Null: no value. */
@@ -71,6 +76,7 @@ function afterWrite(state: State, id: number, items: readonly ModelItem[], outpu
     if (change === 'delete') cells[key] = undefined;
     else if ('put' in change)
       cells[key] = { value: change.put, writer: id, expiresWith: change.expires ? id : undefined };
+    else if ('patch' in change) cells[key] = { value: change.patch, writer: id, expiresWith: cells[key]?.expiresWith };
     else {
       const value = (cells[key]?.value ?? 0) + change.add;
       cells[key] = { value, writer: id, expiresWith: cells[key]?.expiresWith };
@@ -90,7 +96,8 @@ function isRefused(cells: State['cells'], { key, change, when }: ModelItem): boo
         : when !== undefined && when !== cell?.writer
   )
     return true;
-  return typeof change === 'object' && 'add' in change && (cell?.value ?? 0) + change.add < 0;
+  if (typeof change === 'string') return false;
+  return 'patch' in change ? cell === undefined : 'add' in change && (cell?.value ?? 0) + change.add < 0;
 }
 
 const matches = (found: TransactionOutput, told: TransactionOutput | undefined): boolean =>

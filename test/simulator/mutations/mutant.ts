@@ -16,6 +16,7 @@ const DRAWN: Readonly<Record<NonNullable<SimulatedMutation['among']>, Pick<Job, 
   'retry plans': { kind: 'retries' },
   'bad-node plans': { kind: 'bad-node' },
   'rollback plans': { kind: 'rollbacks' },
+  'transaction plans': { kind: 'transactions' },
   'raft schedules': { among: 'raft schedules' },
   'paxos schedules': { among: 'paxos schedules' },
 };

@@ -35,6 +35,7 @@ export interface SimulatedMutation extends Breakage {
     | 'retry plans'
     | 'bad-node plans'
     | 'rollback plans'
+    | 'transaction plans'
     | 'raft schedules'
     | 'paxos schedules';
   /** Run this schedule of `scenarios.ts` instead of seeds: what it takes is too rare for chance. */

@@ -10,7 +10,8 @@ const WRITE = 'features/linearizable/paxos/linearizable-write.js';
 const RENEWALS = 'features/transactions/renewals.js';
 const QUEUES = 'features/linearizable/proposer/lock-queues.js';
 
-const SERIALIZABILITY = { checkers: ['agreement'], features: ['transactions'], seedsMax: 8 } as const;
+const SERIALIZABILITY = { checkers: ['agreement'], among: 'transaction plans', seedsMax: 30 } as const;
+const CUTS = { ...SERIALIZABILITY, file: 'features/backups/backed-up-keys.js', checkers: ['cuts'] } as const;
 const STEP_TESTS = 'src/features/linearizable/paxos/lock-steps.test.ts';
 const COORDINATORS = 'test/integration/transactions/coordinators.test.ts';
 const CONTENTION = 'test/integration/transactions/contention.test.ts';
@@ -25,7 +26,7 @@ export const TRANSACTION_MUTATIONS: readonly Mutation[] = [
     file: 'features/linearizable/proposer/round-machine.js',
     find: "verdict === 'read' && hasLock(current) &&",
     replace: 'false &&',
-    test: LOCKED_KEYS,
+    ...SERIALIZABILITY,
   },
   {
     name: 'a read without a ballot passes the lock of a transaction',
@@ -33,7 +34,7 @@ export const TRANSACTION_MUTATIONS: readonly Mutation[] = [
     file: 'features/linearizable/requests/request-machine.js',
     find: 'hasLock(state.current) && !read.isOneEnough',
     replace: 'false',
-    test: LOCKED_KEYS,
+    ...SERIALIZABILITY,
   },
   {
     name: 'a write passes the lock of a transaction',
@@ -133,6 +134,28 @@ export const TRANSACTION_MUTATIONS: readonly Mutation[] = [
     find: '(await readAgain()).hasChanged',
     replace: 'false',
     test: 'test/integration/transactions/transactions.test.ts',
+  },
+  {
+    name: 'a dump drops the locks of a committed transaction',
+    rule: 'record-decides',
+    find: 'isApplied ? asIfApplied(locked)',
+    replace: 'false ? asIfApplied(locked)',
+    ...CUTS,
+  },
+  {
+    name: 'a dump applies the locks of a transaction without a commit',
+    rule: 'record-decides',
+    find: 'isApplied ? asIfApplied(locked)',
+    replace: 'true ? asIfApplied(locked)',
+    ...CUTS,
+  },
+  {
+    name: 'a cut ignores the order of the messages of a transaction',
+    rule: 'backups-are-cuts',
+    ...CUTS,
+    file: 'replication/replica/cut-clock.js',
+    find: 'this.highest = timestampAfter(last, nowMs + this.offsetMs);',
+    replace: 'this.own = timestampAfter(this.own ?? NO_TIMESTAMP, clock.wallMs()); return this.own;',
   },
   {
     name: 'only the first abort of a transaction stores its stamp',

@@ -1,4 +1,5 @@
 import { drawRollbackPlan } from '../workloads/rollbacks/rollback-plan.ts';
+import { drawTransactionPlan } from '../workloads/transactions/dense-transactions.ts';
 import { drawBadNodePlan } from './bad-node-plan.ts';
 import { drawDensePlan, drawRacePlan } from './dense-plan.ts';
 import { drawPlan } from './draw-plan.ts';
@@ -14,6 +15,7 @@ const PLAN_KINDS = {
   retries: drawRetryPlan,
   'bad-node': drawBadNodePlan,
   rollbacks: drawRollbackPlan,
+  transactions: drawTransactionPlan,
 } as const;
 
 export type PlanKind = keyof typeof PLAN_KINDS;

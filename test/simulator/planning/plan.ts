@@ -55,6 +55,8 @@ export interface Plan {
   readonly documentCalls?: readonly DocumentCall[];
   /** Transactions, and other requests for their keys. Left out: none. */
   readonly transactionCalls?: readonly TransactionCall[];
+  /** At how many timestamps, at most, the cluster is cut and searched for parts of transactions. Left out: none. */
+  readonly transactionCuts?: number;
   /** Requests for large Redis collections. Left out: none. */
   readonly collectionOperations?: readonly CollectionOperation[];
   /** The `quotaBytes` of their bucket. */

@@ -13,7 +13,7 @@ describe('seeds that concentrate on races, on a bad node, on rollbacks, on trans
   testSeeds(pool, 'dense', seeds(times({ all: 150, long: 2000 })).slice(QUICK_SEEDS));
   const badNodeReports = testSeeds(pool, 'badNode', seeds(times({ all: 12, long: 100 })));
   testSeeds(pool, 'rollbacks', seeds(times({ all: 20, long: 500 })));
-  testSeeds(pool, 'transactions', seeds(times({ all: 10, long: 200 })));
+  testSeeds(pool, 'transactions', seeds(times({ all: 20, long: 1000 })));
   testSeeds(pool, 'collections', seeds(times({ all: 5, long: 100 })));
 
   it('few requests are late beside a bad node, over all seeds', () => {

@@ -7,7 +7,8 @@ import type { GetResult, QuorumReport, WriteResult } from '../../../src/replicat
 import { changeTo } from '../../support/requests.ts';
 import { MajorityWatch } from '../checkers/majority-watch.ts';
 import type { WriteEvent } from '../history.ts';
-import { type Simulation, textOf } from '../simulation.ts';
+import type { Simulation } from '../simulation.ts';
+import { textOf } from '../trace.ts';
 import { roll } from '../world/chance.ts';
 import type { Machine } from '../world/machine.ts';
 import { type Minted, putIn } from '../world/observed-store.ts';

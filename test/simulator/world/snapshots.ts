@@ -1,6 +1,7 @@
 import type { Ledger } from '../ledger.ts';
 import type { Fault } from '../planning/plan.ts';
 import type { Simulation } from '../simulation.ts';
+import { interruptionsOf } from '../workloads/transactions/transaction-plan.ts';
 import type { Machine } from './machine.ts';
 import { LABEL } from './world.ts';
 
@@ -59,7 +60,7 @@ export class Snapshots {
 
   private areUndisturbed(nodes: readonly number[]): boolean {
     const { plan, sinceReadyMs } = this.simulation;
-    return plan.faults.every((fault) => {
+    return [...plan.faults, ...interruptionsOf(plan)].every((fault) => {
       if (HARMLESS.includes(fault.kind)) return true;
       if ('node' in fault && fault.kind !== 'recover' && !nodes.includes(fault.node)) return true;
       const waitMs = fault.kind === 'crash' || fault.kind === 'outage' ? MOMENT_MS : 0;

@@ -45,7 +45,7 @@ export class Backups implements Workload {
 
   begin(): void {
     const { simulation, rounds } = this;
-    if (rounds.length > 0) this.journal = journalOf(simulation, 'told');
+    if (rounds.length > 0 || simulation.plan.isFollowed) this.journal = journalOf(simulation, 'told');
     for (const round of rounds) simulation.later(round.atMs, () => this.advance(round, new Map()));
     if (!simulation.plan.isFollowed) return;
     const causes = new Causes(simulation);

@@ -86,7 +86,10 @@ export class Follower {
   private takeMarks(blocks: readonly Block[], actor: Actor | undefined, completeMs: number | undefined): void {
     const { marks, world } = this.simulation;
     const stamped = blocks.filter(({ timestamp }) => timestamp !== undefined);
-    const changes = stamped.flatMap((block) => readChanges(block.changes).map(({ change }) => change));
+    const { rate } = this.machine.clock;
+    const changes = stamped.flatMap(({ fromMs, changes: bytes }) =>
+      readChanges(bytes).map(({ ms, change }) => ({ ms: (fromMs + ms) / rate, change })),
+    );
     marks.take(this.machine, actor, changes);
     if (stamped.length > 0) this.markedSinceMs ??= world.nowMs;
     if (this.markedSinceMs !== undefined && completeMs !== undefined)

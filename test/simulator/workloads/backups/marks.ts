@@ -19,9 +19,14 @@ interface Acknowledged {
   readonly spare: number;
 }
 
-interface Received {
-  readonly machine: Machine;
+interface Recorded {
+  /** When the node has made the change, by the time of the world. */
   readonly ms: number;
+  readonly change: Change;
+}
+
+interface Received extends Recorded {
+  readonly machine: Machine;
   readonly change: Extract<Change, { kind: 'object' | 'splice' | 'mark' }>;
 }
 
@@ -31,6 +36,8 @@ interface Unbroken {
   toMs: number;
 }
 
+/** The times of changes are rounded. */
+const ROUNDING_MS = 1;
 const UNTIMED = { timestamp: NO_TIMESTAMP, ms: 0 };
 
 const nameOf = (partition: Partition, dot: Dot): string => `${formatDot(dot)} of partition ${partition}`;
@@ -38,8 +45,8 @@ const nameOf = (partition: Partition, dot: Dot): string => `${formatDot(dot)} of
 /**
  * Checks what `undo` would conclude from the recordings (rule removals-are-recorded):
  *
- * 1. A write that a client was told of shows, even a removal that has found nothing. In a linearizable bucket it does so
- *    without any minority of the nodes.
+ * 1. A write that a client was told of shows by then, even a removal that has found nothing. In a linearizable bucket it
+ *    does so without any minority of the nodes.
  * 2. The node that makes a dot marks it as upkeep exactly if no client has asked for it.
  */
 export class Marks {
@@ -65,12 +72,13 @@ export class Marks {
   }
 
   /** The changes of blocks with timestamps. `actor`: the name under which the machine writes now. */
-  take(machine: Machine, actor: Actor | undefined, changes: readonly Change[]): void {
-    for (const change of changes) {
+  take(machine: Machine, actor: Actor | undefined, timed: readonly Recorded[]): void {
+    const changes = timed.map(({ change }) => change);
+    for (const { ms, change } of timed) {
       if (change.kind !== 'object' && change.kind !== 'splice' && change.kind !== 'mark') continue;
       const all = this.received.get(change.key) ?? [];
       this.received.set(change.key, all);
-      all.push({ machine, ms: this.simulation.world.nowMs, change });
+      all.push({ machine, ms, change });
       for (const dot of change.dots.filter((one) => one.actor === actor)) {
         const name = nameOf(change.partition, dot);
         // Later marks are of a write that was discarded.
@@ -117,9 +125,12 @@ export class Marks {
       this.unbroken.get(machine)?.some(({ fromMs, toMs }) => fromMs < sentMs && doneMs < toMs),
     );
     if (machines.length - whole.length > spare) return;
-    const since = (this.received.get(key) ?? []).filter(({ ms }) => ms >= sentMs);
+    // Any earlier or later write of the key would stand in for this one.
+    const during = (this.received.get(key) ?? []).filter(
+      ({ ms }) => sentMs - ROUNDING_MS <= ms && ms <= doneMs + ROUNDING_MS,
+    );
     for (const lost of machines.length - whole.length < spare ? whole : [undefined]) {
-      const kept = since.filter(({ machine }) => machine !== lost);
+      const kept = during.filter(({ machine }) => machine !== lost);
       // A fallback records only a hint.
       if (spare === 0 && this.journal?.some((one) => one.asFallback && one.key === key)) return;
       tally.note('a recording shows the write of a client');

@@ -2,10 +2,12 @@ import type { Dot } from '../../../../src/core/causality/dot.ts';
 import type { Condition } from '../../../../src/core/condition.ts';
 import type { ObjectKey } from '../../../../src/core/ids.ts';
 import { DELETE } from '../../../../src/core/key-change.ts';
+import { keyRange } from '../../../../src/core/key-range.ts';
 import { isRecordKey } from '../../../../src/core/ring/record-keys.ts';
+import { lockOf } from '../../../../src/core/versions/lock.ts';
 import { StoreError } from '../../../../src/platform/contracts/errors.ts';
 import type * as api from '../../../../src/replication/coordinator/api.ts';
-import { incrementBy } from '../../../support/requests.ts';
+import { incrementBy, patchWith } from '../../../support/requests.ts';
 import { set } from '../../../support/transactions.ts';
 import { checkLocksAtRest } from '../../checkers/locks.ts';
 import type { WriteEvent } from '../../history.ts';
@@ -13,11 +15,13 @@ import type { Operation } from '../../linearizability/model.ts';
 import type { ModelItem, TransactionInput, TransactionOutput } from '../../linearizability/transacted-keys.ts';
 import { bucketKindOf, bucketName } from '../../planning/key-names.ts';
 import type { Simulation } from '../../simulation.ts';
-import type { Minted } from '../../world/observed-store.ts';
+import type { Minted, MintedChange } from '../../world/observed-store.ts';
 import { LABEL } from '../../world/world.ts';
+import { CutRecorder } from '../backups/cut-recorder.ts';
 import { send } from '../settings/call.ts';
 import type { Workload } from '../workload.ts';
-import { type DrawnItem, KEYS, type TransactionCall } from './transaction-plan.ts';
+import { type DrawnItem, KEYS, type TransactionCall, writtenKeysOf } from './transaction-plan.ts';
+import { checkCut, type Outcome, valueOfWrite, witnessOf } from './whole-cuts.ts';
 
 /** The third one is deleted in some runs, so the model knows nothing of its keys. */
 const BUCKETS = ['left', 'right', 'doomed'] as const;
@@ -35,6 +39,8 @@ interface Sent extends Omit<Judged, 'returned'> {
   inDoubt: number;
   /** The ETags and fences of the first response. */
   versions?: string;
+  /** The time of its first success, or else of its last failure. */
+  toldMs?: number;
 }
 
 /** A write, as the product and as the model take it. */
@@ -42,7 +48,9 @@ interface Write {
   readonly call: TransactionCall;
   readonly items: readonly api.TransactionItem[];
   readonly modelled: readonly ModelItem[];
+  readonly witnesses: number;
   readonly sent: Sent;
+  readonly onDone?: (() => void) | undefined;
 }
 
 /** Transactions, beside single requests, listings and a feed of their keys. `checkLinearizableKeys` judges the history. */
@@ -52,12 +60,18 @@ export class TransactingClients implements Workload {
   /** The last acknowledged write of each key that has left a value. */
   private readonly written = new Map<string, { readonly id: number; readonly dot: Dot }>();
   private readonly calls: readonly TransactionCall[];
+  private readonly writes: Write[] = [];
+  /** The calls under way whose interruption is yet to come. */
+  private readonly armed = new Set<TransactionCall>();
+  private readonly recorder: CutRecorder;
   private moment = 0;
+  private waitingRetries = 0;
   private hasBuckets = false;
   private isOver = false;
 
   constructor(private readonly simulation: Simulation) {
     this.calls = simulation.plan.transactionCalls ?? [];
+    this.recorder = new CutRecorder(simulation);
   }
 
   /** A write that is known not to have been applied is left out, so that the check fails if it was. */
@@ -70,8 +84,11 @@ export class TransactingClients implements Workload {
     return isRecordKey(key) || BUCKETS.some((bucket) => bucket === bucketKindOf(key));
   }
 
-  minted(event: Minted): void {
+  minted(event: Minted, { added }: MintedChange): void {
     this.events.push({ ...event, atMs: this.simulation.world.nowMs, name: '', operation: undefined });
+    const members = lockOf(added[0])?.commit?.members.map(({ key }) => key) ?? [];
+    for (const call of this.armed)
+      if (writtenKeysOf(call).every((key) => members.includes(this.named(call.group, key).key))) this.interrupt(call);
   }
 
   begin(): void {
@@ -85,6 +102,8 @@ export class TransactingClients implements Workload {
       });
     for (const call of calls)
       simulation.world.schedule(call.atMs, LABEL.operation, () => this.hasBuckets && this.run(call));
+    if (simulation.plan.transactionCuts)
+      this.recorder.recordFor(Math.max(...calls.map(({ atMs }) => atMs)) + TIMEOUT_MS);
   }
 
   /** The locks must go by themselves. The last reads then show what has become of every write. */
@@ -92,6 +111,8 @@ export class TransactingClients implements Workload {
     this.isOver = true;
     if (!this.hasBuckets) return;
     const { simulation } = this;
+    await simulation.until(LAST_READS_MS, () => this.waitingRetries === 0);
+    await this.checkCuts();
     await checkLocksAtRest(simulation);
     const groups = new Set(this.calls.map(({ group }) => group));
     const unread = new Set([...groups].flatMap((group) => KEYS.map((key) => ({ group, key }))));
@@ -110,27 +131,66 @@ export class TransactingClients implements Workload {
     simulation.violatedUnless(excuse, 'liveness', `${unread.size} keys of transactions cannot be read after healing`);
   }
 
-  private run(call: TransactionCall): void {
+  private async checkCuts(): Promise<void> {
+    const { simulation, recorder, writes } = this;
+    const { transactionCuts = 0 } = simulation.plan;
+    const outcomes = writes.map(
+      ({ call, witnesses, sent: { returned, inDoubt, toldMs = Number.POSITIVE_INFINITY } }): Outcome => ({
+        ...{ id: call.id, witnesses },
+        committedMs: returned === undefined ? Number.POSITIVE_INFINITY : toldMs,
+        failedMs: returned === undefined && inDoubt === 0 ? toldMs : Number.POSITIVE_INFINITY,
+      }),
+    );
+    const ranges = [0, 1].map((at) => keyRange(this.bucket(at), {}));
+    for await (const cut of recorder.cuts(transactionCuts, (key) => this.owns(key)))
+      checkCut(simulation, cut, ranges, outcomes);
+  }
+
+  private interrupt(call: TransactionCall): void {
+    const { world, faults, tally } = this.simulation;
+    this.armed.delete(call);
+    if (call.interruption === undefined) return;
+    const { afterMs, fault, probes } = call.interruption;
+    const probeOn = ([probe, ...rest]: readonly TransactionCall[]): void => {
+      if (probe !== undefined && !this.isOver) this.run(probe, () => probeOn(rest));
+    };
+    world.schedule(afterMs, LABEL.fault, () => {
+      if (this.simulation.healed) return;
+      tally.note('a coordinator was struck at its commit');
+      faults.strike(fault);
+      probeOn(probes);
+    });
+  }
+
+  /** `onDone` is called once a read or a write has succeeded. */
+  private run(call: TransactionCall, onDone?: () => void): void {
     const { id, kind, group, items, timeoutMs, nodes } = call;
     const [node = 0] = nodes;
     const keys = items.map(({ key }) => key);
-    if (kind === 'get' || kind === 'together') return this.read(node, group, keys, timeoutMs);
+    if (kind === 'get' || kind === 'together') return this.read(node, group, keys, timeoutMs, onDone);
     if (kind === 'list') return this.list(node, group, id % 2, timeoutMs);
     if (kind === 'drop' || kind === 'renew') return this.deleteThirdBucket(node, kind === 'renew');
+    const write = { ...this.writeOf(call), onDone };
+    this.writes.push(write);
+    if (call.interruption !== undefined) this.armed.add(call);
     // Retries are recognised only if the clocks do not jump.
-    this.attempt(this.writeOf(call), this.simulation.isTimeSteady ? nodes : [node]);
+    this.attempt(write, this.simulation.isTimeSteady ? nodes : [node]);
   }
 
   private writeOf(call: TransactionCall): Write {
-    const { id, kind, group, hasThirdBucket } = call;
+    const { id, kind, group, hasThirdBucket, hasWitnesses } = call;
     const both = call.items.map((item) => this.itemOf(call, item));
     const modelled = both.map(([, item]) => item);
-    const writes = modelled.some(({ change }) => change !== 'check');
-    const third = hasThirdBucket && writes && kind === 'transact' ? [set(`${this.bucket(2)}/t${group}/0`, 'x')] : [];
+    const mayGrow = kind === 'transact' && writtenKeysOf(call).length > 0;
+    const witnesses = (hasWitnesses && mayGrow ? [0, 1] : []).map((at) =>
+      set(`${this.bucket(at)}/${witnessOf(id)}`, String(valueOfWrite(id))),
+    );
+    const third = hasThirdBucket && mayGrow ? [set(`${this.bucket(2)}/t${group}/0`, 'x')] : [];
     const sent = this.note(group, { kind: 'write', id, items: modelled }, this.moment++);
     for (const { key, ttlMs } of call.items)
       if (ttlMs !== undefined) this.note(group, { kind: 'expire', id, key }, sent.calledAt).inDoubt++;
-    return { call, items: [...both.map(([item]) => item), ...third], modelled, sent };
+    const items = [...both.map(([item]) => item), ...witnesses, ...third];
+    return { call, items, modelled, witnesses: witnesses.length, sent };
   }
 
   private itemOf({ id, group }: TransactionCall, drawn: DrawnItem): readonly [api.TransactionItem, ModelItem] {
@@ -139,9 +199,10 @@ export class TransactingClients implements Workload {
     const when = drawn.when === 'written' ? (last?.id ?? 'absent') : drawn.when;
     const condition: Condition | undefined =
       typeof when === 'number' ? { kind: 'written-by', dots: last ? [last.dot] : [] } : when && { kind: when };
-    const put = 1000 * (id + 1);
+    const put = valueOfWrite(id);
     const changes = {
       put: [set('/', String(put)).change, { put, expires: ttlMs !== undefined }],
+      patch: [patchWith([{ op: 'replace', path: '', value: put }]), { patch: put }],
       delete: [DELETE, 'delete'],
       add: [incrementBy(by, { min: 0 }), { add: by }],
       check: [undefined, 'check'],
@@ -159,7 +220,13 @@ export class TransactingClients implements Workload {
     const { call, items, modelled, sent } = write;
     // Checks are not remembered, so a retry would be another request.
     const isKeyed = call.nodes.length > 1 && modelled.some(({ change }) => change !== 'check');
-    const retry = simulation.onceWithin(call.retryMs, () => isKeyed && this.attempt(write, others));
+    const hasRetry = isKeyed && others.length > 0;
+    if (hasRetry) this.waitingRetries++;
+    const retry = simulation.onceWithin(call.retryMs, () => {
+      if (!hasRetry) return;
+      this.waitingRetries--;
+      this.attempt(write, others);
+    });
     const machine = simulation.machine(node);
     if (machine.node?.membership.view === undefined) return;
     const calledAt = this.moment++;
@@ -181,7 +248,7 @@ export class TransactingClients implements Workload {
       .then(retry);
   }
 
-  private onApplied({ call, modelled, sent }: Write, all: readonly api.ItemResult[]): void {
+  private onApplied({ call, modelled, sent, onDone }: Write, all: readonly api.ItemResult[]): void {
     const { simulation } = this;
     const results = all.slice(0, modelled.length);
     const versions = JSON.stringify(
@@ -196,9 +263,15 @@ export class TransactingClients implements Workload {
       if (result.kind === 'written' && sent.returned === undefined)
         this.written.set(`${call.group} ${modelled[at]?.key}`, { id: call.id, dot: result.written.dot });
     const sums = results.flatMap((one) => (one.kind === 'written' ? (one.sum ?? []) : []));
+    if (sent.returned === undefined) sent.toldMs = simulation.world.nowMs;
     sent.returned ??= { at: this.moment++, output: sums };
     if (call.kind === 'transact') simulation.tally.note('a transaction was committed');
+    if (call.kind === 'transact' && simulation.plan.shape.upgraded)
+      simulation.tally.note('a transaction was committed after an upgrade');
     if (all.at(-1)?.kind === 'lost') simulation.tally.note('a result of a transaction was lost with its bucket');
+    if (call.items.some(({ op }) => op === 'patch')) simulation.tally.note('a key of transactions was patched');
+    this.armed.delete(call);
+    onDone?.();
   }
 
   private onFailed({ call, modelled, sent }: Write, error: unknown, calledAt: number): void {
@@ -208,9 +281,11 @@ export class TransactingClients implements Workload {
     simulation.say('client', `#${call.id}: ${code} ${details.outcome} (${message})`);
     simulation.tally.note(`a transaction ended with ${code}`);
     if (details.outcome === 'not_applied') sent.inDoubt--;
+    if (sent.returned === undefined) sent.toldMs = simulation.world.nowMs;
+    this.armed.delete(call);
     if (code === 'idempotency-mismatch' || code === 'wrong-type')
       simulation.violated('agreement', `#${call.id}: ${message}`);
-    const item = code === 'precondition-failed' ? modelled[details.item ?? 0] : undefined;
+    const item = code === 'precondition-failed' || code === 'not-found' ? modelled[details.item ?? 0] : undefined;
     if (item !== undefined) this.answer(call.group, { kind: 'refusal', id: call.id, item }, calledAt, []);
   }
 
@@ -245,6 +320,7 @@ export class TransactingClients implements Workload {
       ({ keys }) => keys.list(request),
       ({ entries, isComplete, cursor }) => {
         if (!isComplete || cursor !== undefined) return;
+        if (entries.length > 0) this.simulation.tally.note('a listing showed keys of transactions');
         for (const key of KEYS.filter((one) => one % 2 === bucket)) {
           const found = entries.find((entry) => entry.key === this.named(group, key).key)?.found;
           this.answer(group, { kind: 'read', keys: [key] }, calledAt, [numberIn(found)]);
@@ -267,7 +343,7 @@ export class TransactingClients implements Workload {
       ({ api: { feeds } }) => feeds.next(request, feeds.begin(request), FEED_WAIT_MS),
       ({ events, cursor }) => {
         for (const event of events) {
-          if (event.kind !== 'change') continue;
+          if (event.kind !== 'change' || !event.entry.key.startsWith('t')) continue;
           const [group = 0, key = 0] = event.entry.key.slice(1).split('/').map(Number);
           this.answer(group, { kind: 'read', keys: [key] }, sinceAt, [numberIn(event.entry.found)]);
           simulation.tally.note('a feed showed a key of a transaction');
