@@ -2,6 +2,7 @@ import { type Actor, type Dot, formatDot, sameDot } from '../../../../src/core/c
 import { NO_TIMESTAMP } from '../../../../src/core/causality/timestamp.ts';
 import { consistencyOf } from '../../../../src/core/cluster/bucket-properties.ts';
 import { type ObjectKey, objectKey, type Partition } from '../../../../src/core/ids.ts';
+import { isPageKey } from '../../../../src/core/pages/page-keys.ts';
 import { isLinearizable } from '../../../../src/core/versions/encoded-version.ts';
 import type { Change } from '../../../../src/features/backups/changes/change-format.ts';
 import { KeyWriters } from '../../../../src/features/backups/changes/key-writers.ts';
@@ -143,9 +144,10 @@ export class Marks {
     }
   }
 
-  private checkCause({ partition, dot, write, version, asFallback }: JournalEntry): void {
+  private checkCause({ partition, key, dot, write, version, asFallback }: JournalEntry): void {
     const isMarked = this.made.get(nameOf(partition, dot));
-    if (isMarked === undefined || asFallback) return;
+    // `undo` asks only who has written the head of a collection.
+    if (isMarked === undefined || asFallback || isPageKey(key)) return;
     const isProposed = version !== undefined && isLinearizable(version);
     // Only the last write of a round has a version.
     if (write === undefined && version === undefined && !isMarked && this.isOfRound(partition, dot)) return;

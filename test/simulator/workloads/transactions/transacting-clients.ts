@@ -309,7 +309,14 @@ export class TransactingClients implements Workload {
     );
   }
 
-  /** A listing is no snapshot: it counts as a read of each key. */
+  private mayExpire(group: number, key: number): boolean {
+    return this.sent.some((one) => one.group === group && one.input.kind === 'expire' && one.input.key === key);
+  }
+
+  /**
+   * A listing is no snapshot: it counts as a read of each key. But it hides a value that has expired by the clock of its
+   * own node, although the owners may not have agreed on that yet.
+   */
   private list(node: number, group: number, bucket: number, timeoutMs: number): void {
     const calledAt = this.moment++;
     const request = { bucket: this.bucket(bucket), prefix: `t${group}/`, limit: 10, values: true, timeoutMs };
@@ -322,8 +329,9 @@ export class TransactingClients implements Workload {
         if (!isComplete || cursor !== undefined) return;
         if (entries.length > 0) this.simulation.tally.note('a listing showed keys of transactions');
         for (const key of KEYS.filter((one) => one % 2 === bucket)) {
-          const found = entries.find((entry) => entry.key === this.named(group, key).key)?.found;
-          this.answer(group, { kind: 'read', keys: [key] }, calledAt, [numberIn(found)]);
+          const value = numberIn(entries.find((entry) => entry.key === this.named(group, key).key)?.found);
+          if (value === null && this.mayExpire(group, key)) continue;
+          this.answer(group, { kind: 'read', keys: [key] }, calledAt, [value]);
         }
       },
     );
