@@ -144,6 +144,8 @@ class ListedPage {
       found === undefined
         ? listedEntry(this.deps, this.view, entry)
         : { key: keyOf(entry.key), ...(values && { found }) };
+    // Its value has expired since the owners' scan, or by this node's clock.
+    if (listed.found?.siblings.length === 0) return;
     // A copy by spreading took 7 % of a scan.
     if (order === 'partition') Object.assign(listed, { partition: this.deps.partitionOf(entry.key) });
     this.entries.push(listed);

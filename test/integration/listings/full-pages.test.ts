@@ -93,3 +93,11 @@ it('the steps of a scan grow while they find only expired keys', async () => {
     expect(scans.mock.calls.length).toBeLessThan(15);
   }
 });
+
+it('a key whose value has expired only by the clock of the listing node is not listed without a value', async () => {
+  const { cluster, write, list, outsider } = await room();
+  cluster.wallAheadMs.set(outsider, 90);
+  await write([put('a/expiring', 'v', { ttlMs: 2000, w: 'all' }), put('a/lasting', 'v', { w: 'all' })]);
+  await cluster.pass(1950);
+  expect((await list(outsider, { values: true, limit: 1 })).keys).toEqual(['a/lasting']);
+});
