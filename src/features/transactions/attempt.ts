@@ -78,7 +78,7 @@ export class Attempt {
 
   /**
    * Locks all keys at once, until each has an outcome, or one has a receipt. It waits for younger transactions with
-   * the locks that it has, and for an older one without any. So the oldest never begins again, and nobody deadlocks.
+   * the locks that it has, and for an older one without any. So the oldest never gives way, and nobody deadlocks.
    */
   async lockAll(): Promise<void> {
     const { deps, plan, outcomes, behindOlder, renewals, patienceMs } = this;

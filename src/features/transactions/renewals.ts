@@ -14,7 +14,7 @@ export const RENEW_LOCKS = defineMethod('renewLocks', 72);
 const RENEWALS_PER_PATIENCE = 3;
 
 /**
- * The renewals of one attempt. They stop by themselves unless it reports progress. Otherwise a coordinator that is
+ * The renewals of one attempt. They pause unless it reports progress. Otherwise a coordinator that is
  * stuck on a key without a majority would hold all its other keys until its timeout.
  */
 export class Renewals {
@@ -29,8 +29,11 @@ export class Renewals {
   ) {}
 
   continueFor(ms: number): void {
-    this.endMs = this.deps.clock.monotonicMs() + ms;
+    const nowMs = this.deps.clock.monotonicMs();
     if (this.timer === undefined) this.schedule();
+    // After a pause of the renewals, the patience may end before the next one is due.
+    else if (nowMs > this.endMs) this.send();
+    this.endMs = nowMs + ms;
   }
 
   stop(): void {
@@ -41,8 +44,7 @@ export class Renewals {
   private schedule(): void {
     const { clock } = this.deps;
     this.timer = clock.after(this.patienceMs / RENEWALS_PER_PATIENCE, () => {
-      if (clock.monotonicMs() > this.endMs) return this.stop();
-      this.send();
+      if (clock.monotonicMs() <= this.endMs) this.send();
       this.schedule();
     });
   }
