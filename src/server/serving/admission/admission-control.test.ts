@@ -11,6 +11,7 @@ import {
   itemsDemand,
   keyDemand,
   smallBatchDemand,
+  transactionDemand,
 } from './demand.ts';
 import { GIVE_UP_MS } from './flow.ts';
 import { POLL_MS } from './loop-monitor.ts';
@@ -290,10 +291,21 @@ describe('seats', () => {
       ['items', ITEM, 10_000, 1, 0],
       ['items over long links', ITEM, 20_000, 0.2, 100],
       ['large values', keyDemand('b', 1 << 20), 30, 400, 0],
+      ['transactions', transactionDemand('b', 2, 0), 600, 10, 0],
     ])('%s keep the peers busy, and none takes as long as its timeout', async (_, demand, count, eachMs, linkMs) => {
       const durationsMs = await durationsOf(demand, count, eachMs, linkMs);
       expect(durationsMs).toHaveLength(count);
       expect(Math.max(...durationsMs)).toBeLessThan(2000);
+    });
+
+    test('transactions that wait for locks hold up no single request of their bucket', async () => {
+      const { client, pass } = startNode({ lateMs: 0 });
+      client(transactionDemand('b', 2, 0), 1500).send(500);
+      await pass(100);
+      const single = client(keyDemand('b'), 1);
+      single.send();
+      await pass(POLL_MS);
+      expect(single.waitsMs).toHaveLength(1);
     });
 
     test('items that hang hold up no other bucket, and their own only for a while', async () => {

@@ -57,7 +57,7 @@ const flowName = ({ kind, bucket }: Demand): string => `${RULES[kind].waitsWith 
  * 1. Work takes seats by its cost. Small requests and bulk work have separate {@link Seats}, like the priority levels
  *    of Kubernetes' API Priority and Fairness, so a small request never waits for the end of a scan.
  * 2. Without a free seat, work waits in its {@link Flow}. Flows take {@link Turns}; one that is alone gets all seats.
- * 3. Bulk work also keeps to the {@link PeerPace} of its flow, so it becomes slower instead of timing out.
+ * 3. Bulk work and transactions also keep to the {@link PeerPace} of their flow, so what has started does not time out.
  * 4. Only a {@link NewRequest} is rejected, and only because of the queue of its own flow. `RULES` says when.
  */
 export class AdmissionControl {
@@ -169,7 +169,7 @@ export class AdmissionControl {
     if (held.paced !== undefined) {
       const { flow, running, cost } = held.paced;
       flow.pace.finish(running, share * cost);
-      this.bulk.turns.addReady(flow);
+      this[flow.level].turns.addReady(flow);
     }
     const keptMs = RULES[held.demand.kind].hasAftermath ? sharing * AFTERMATH * (workedMs - held.lease.fromMs) : 0;
     if (keptMs < 1) this.free(held, share, measuredCost);
@@ -203,7 +203,8 @@ export class AdmissionControl {
     this.loop.keepAwake();
     let flow = this.knownFlow(demand);
     if (flow === undefined) {
-      flow = new Flow(this.loop.workedMs, new PeerPace(this.loop.workedMs, this.deps.waits.nearestPeerMs()));
+      const { workedMs } = this.loop;
+      flow = new Flow(workedMs, RULES[demand.kind].level, new PeerPace(workedMs, this.deps.waits.nearestPeerMs()));
       this.flows.set(flowName(demand), flow);
     }
     flow.usedMs = this.loop.workedMs;
@@ -226,10 +227,10 @@ export class AdmissionControl {
     return new HeldSeats(this, demand, level.seats.take(count), count, paced);
   }
 
-  private seatsFor({ kind }: Demand, cost: number): number {
+  private seatsFor({ kind, steps = 1 }: Demand, cost: number): number {
     const { level, hasAftermath } = RULES[kind];
     // A flow of large reads pays their whole cost in turns, but one of them must not take all seats.
-    if (level === 'small') return Math.min(cost, SMALL_COST_MAX);
+    if (level === 'small') return Math.min(Math.ceil(cost / steps), SMALL_COST_MAX);
     if (!hasAftermath) return cost;
     // Alone, large values overlap more the longer they wait for their link: with 10 ms, three of 1 MB do.
     const loneShare = 1 / (1 + Math.max(0, Math.min(LINK_MS.max, this.deps.waits.nearestPeerMs()) - LINK_MS.min));
@@ -298,7 +299,7 @@ export class AdmissionControl {
     const elapsedMs = workedMs - this.sweptMs;
     this.sweptMs = workedMs;
     for (const [name, flow] of flows) {
-      if (flow.pace.sweep(workedMs, elapsedMs)) this.bulk.turns.addReady(flow);
+      if (flow.pace.sweep(workedMs, elapsedMs)) this[flow.level].turns.addReady(flow);
       if (flow.size === 0 && flow.pace.isIdle && workedMs - flow.usedMs > IDLE_FLOW_MS) flows.delete(name);
     }
     const all = [...flows.values()];

@@ -11,9 +11,11 @@ export interface Demand {
   readonly bucket: string;
   readonly kind: WorkKind;
   readonly cost: number;
+  /** Small work whose cost arises in several steps, one after the other, takes the seats of one. Default: 1. */
+  readonly steps?: number;
   /** The request takes this turn before its size is known, so its work may then belong to another flow. */
   readonly isPreliminary?: true;
-  /** Bulk work that waits for other nodes, and must not start faster than they finish it. */
+  /** Work that mostly waits for other nodes, and must not start faster than they finish it. */
   readonly isPaced?: boolean;
 }
 
@@ -95,8 +97,10 @@ const SMALL_TRANSACTION_KEYS_MAX = 10;
  * lock: a wait after that would keep its keys from others. Under overload, small ones are shed like single requests.
  */
 export function transactionDemand(bucket: string, keys: number, sentBytes: number): Demand {
-  if (keys <= SMALL_TRANSACTION_KEYS_MAX && keyDemand(bucket, sentBytes).kind === 'keys')
-    return { bucket, kind: 'keys', cost: TRANSACTION_KEY_COST * keys + costOfBytes(sentBytes) };
+  if (keys <= SMALL_TRANSACTION_KEYS_MAX && keyDemand(bucket, sentBytes).kind === 'keys') {
+    const cost = TRANSACTION_KEY_COST * keys + costOfBytes(sentBytes);
+    return { bucket, kind: 'transactions', cost, steps: TRANSACTION_KEY_COST, isPaced: true };
+  }
   const cost = TRANSACTION_KEY_COST * keys * ITEM_COST + 2 * costOfBytes(sentBytes);
   return { bucket, kind: 'batches', cost, isPaced: true };
 }

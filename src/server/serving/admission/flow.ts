@@ -2,7 +2,7 @@ import { Fifo } from '../../../core/fifo.ts';
 import { ITEM_COST } from './demand.ts';
 import type { PeerPace } from './peer-pace.ts';
 import type { Waiting, WaitingRequest } from './work.ts';
-import { longestWaitMs, RULES } from './work-kinds.ts';
+import { type LevelName, longestWaitMs, RULES } from './work-kinds.ts';
 
 /** How long a request may wait in a long queue: half of the usual timeout of clients. */
 export const QUEUE_TIMEOUT_MS = 1000;
@@ -39,6 +39,7 @@ export class Flow {
 
   constructor(
     public usedMs: number,
+    readonly level: LevelName,
     readonly pace: PeerPace,
   ) {}
 

@@ -4,9 +4,9 @@ import type { FlowKind } from '../../../platform/contracts/flow-kind.ts';
 
 /**
  * `few-keys`: a batch for up to `FEW_KEYS_MAX` keys, or the keys of such a Redis command. `pipelines`: the start of Redis
- * commands for several keys.
+ * commands for several keys. `transactions`: those of a few small keys.
  */
-export type WorkKind = FlowKind | 'few-keys' | 'pipelines';
+export type WorkKind = FlowKind | 'few-keys' | 'pipelines' | 'transactions';
 
 /** Each level has its own seats, so a small request never waits for the end of a scan. */
 export type LevelName = 'small' | 'bulk';
@@ -44,6 +44,7 @@ export const RULES: Readonly<Record<WorkKind, WorkRules>> = {
   'keys':         { level: 'small', withTimeout: half,        withDefault: half,  isShed: true,  hasAftermath: false, shownAs: 'keys' },
   'few-keys':     { level: 'small', withTimeout: whileInTime, withDefault: long,  isShed: false, hasAftermath: false, shownAs: 'batches' },
   'pipelines':    { level: 'small', withTimeout: half,        withDefault: half,  isShed: true,  hasAftermath: false, shownAs: 'batches', waitsWith: 'few-keys' },
+  'transactions': { level: 'small', withTimeout: half,        withDefault: half,  isShed: true,  hasAftermath: false, shownAs: 'keys' },
   'large-values': { level: 'bulk',  withTimeout: whileInTime, withDefault: long,  isShed: false, hasAftermath: true,  shownAs: 'large-values' },
   'batches':      { level: 'bulk',  withTimeout: whileInTime, withDefault: long,  isShed: false, hasAftermath: false, shownAs: 'batches' },
   'listings':     { level: 'bulk',  withTimeout: whileInTime, withDefault: whole, isShed: true,  hasAftermath: false, shownAs: 'listings' },
