@@ -41,14 +41,15 @@ export class CutRecorder {
   /** Cuts right after drawn changes of the wanted keys. It leaves out those that lack a majority. Call it only once. */
   async *cuts(countMax: number, isWanted: (key: ObjectKey) => boolean): AsyncGenerator<RecordedCut> {
     const { plan, tally, members, violations } = this.simulation;
-    const all = this.chains.flatMap((chain) => chain.timestampsOf(isWanted));
+    const all = this.chains.flatMap((chain) => chain.pointsOf(isWanted));
     const count = Math.min(countMax, all.length, Math.ceil(SCANNED_PARTITIONS_MAX / plan.shape.partitions));
-    const drawn = Array.from({ length: count }, (_, at) => all[Math.floor(all.length * roll(plan.seed, 185, at))] ?? 0);
-    for (const [at, timestamp] of drawn.sort((a, b) => a - b).entries()) {
+    const drawn = Array.from({ length: count }, (_, at) => all[Math.floor(all.length * roll(plan.seed, 185, at))]);
+    const points = drawn.filter((one) => one !== undefined).sort((a, b) => a.timestamp - b.timestamp);
+    for (const [at, point] of points.entries()) {
       if (violations.length > 0) return;
-      // A node's clock may have been set back between two of its processes.
-      const covering = new Map(this.chains.filter((one) => one.covers(timestamp)).map((one) => [one.machine, one]));
-      const reached = await Promise.all([...covering.values()].map((chain) => chain.advance(timestamp)));
+      const { timestamp } = point;
+      const covering = this.chains.filter((chain) => chain.covers(point));
+      const reached = await Promise.all(covering.map((chain) => chain.advance(timestamp)));
       const omitted = roll(plan.seed, 186, at) < 0.2 ? members[at % members.length]?.id : undefined;
       const copies = ofCurrentMembers(reached.filter(({ identity }) => identity.node !== omitted));
       if (copies.length === 0 || votesOf(copies).some((votes) => votes <= 0)) continue;

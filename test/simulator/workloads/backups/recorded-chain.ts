@@ -30,6 +30,15 @@ interface SavedBlock extends Pick<Block, 'metadata' | 'metadataChange'> {
   readonly timestamp: number;
   /** The time of the world at its end, if a poll has ended it. */
   readonly polledMs: number | undefined;
+  /** The time of the world at which it was asked for. */
+  readonly askedMs: number;
+}
+
+/** Where a cut ends. Its timestamp alone could name two moments, since a restart may set a node's clock back. */
+export interface CutPoint {
+  readonly timestamp: number;
+  /** A time of the world at which all its chains were recording, as they are for a backup or a moment. */
+  readonly atMs: number;
 }
 
 interface NodeAtCut extends FoundBackup {
@@ -79,15 +88,18 @@ export class RecordedChain {
     });
   }
 
-  covers(timestamp: number): boolean {
-    return this.copiedAt <= timestamp && timestamp < (this.blocks.at(-1)?.timestamp ?? 0);
+  covers({ timestamp, atMs }: CutPoint): boolean {
+    const [first, last] = [this.blocks[0], this.blocks.at(-1)];
+    if (first === undefined || last === undefined || atMs < first.askedMs || atMs > last.askedMs) return false;
+    return this.copiedAt <= timestamp && timestamp < last.timestamp;
   }
 
-  timestampsOf(isWanted: (key: ObjectKey) => boolean): readonly number[] {
-    return this.blocks
-      .flatMap(({ changes }) => changes)
-      .filter(({ change }) => (change.kind === 'object' || change.kind === 'splice') && isWanted(change.key))
-      .map(({ timestamp }) => timestamp);
+  pointsOf(isWanted: (key: ObjectKey) => boolean): readonly CutPoint[] {
+    return this.blocks.flatMap(({ changes, askedMs }) =>
+      changes
+        .filter(({ change }) => (change.kind === 'object' || change.kind === 'splice') && isWanted(change.key))
+        .map(({ timestamp }) => ({ timestamp, atMs: askedMs })),
+    );
   }
 
   /** Brings the copy to a timestamp that the chain covers, and that is no earlier than the one before. */
@@ -136,7 +148,8 @@ export class RecordedChain {
     invariant(!hasMore, 'the changes of a simulated node fit into one reply');
     for (const block of blocks) {
       const polledMs = block === blocks.at(-1) ? askedMs : undefined;
-      this.blocks.push({ ...block, changes: readChanges(block.changes), timestamp: block.timestamp ?? 0, polledMs });
+      const changes = readChanges(block.changes);
+      this.blocks.push({ ...block, changes, timestamp: block.timestamp ?? 0, polledMs, askedMs });
       this.after = block.position;
     }
   }
