@@ -91,14 +91,15 @@ test('transactions beyond the seats wait, and get 429 before the store has seen 
   const transact = vi.spyOn(http.store, 'transact').mockReturnValue(new Promise(() => {}));
   const body = JSON.stringify({ items: ['one', 'other'].map((key) => ({ bucket: 'b', key, op: 'delete' })) });
   const send = () => http.request('POST', '/v1/transaction?timeout=2ms', [JSON_BODY], body).catch(() => undefined);
-  for (let i = 0; i < 6; i++) void send();
-  await untilInFlight(7);
+  // Each takes two of the 32 seats.
+  for (let i = 0; i < 16; i++) void send();
+  await untilInFlight(17);
   const waiting = [send(), send()];
-  await untilInFlight(9);
+  await untilInFlight(19);
   clock.advance(BUSY_LEASE_MS);
   for (const response of await Promise.all(waiting))
     expect(response?.json()).toMatchObject({ status: 429, outcome: 'not_applied' });
-  expect(transact).toHaveBeenCalledTimes(6);
+  expect(transact).toHaveBeenCalledTimes(16);
 });
 
 test('slow uploads hold no seats', async () => {
