@@ -19,6 +19,7 @@ import type {
   KeyCount,
   ListKeysRequest,
   ListKeysResult,
+  NamedKey,
   TransactionRequest,
   TransactionResult,
   UsageOfBucket,
@@ -38,8 +39,6 @@ import { touchEventual } from '../replication/coordinator/write/eventual-touches
 import { type EventualDeps, writeEventual } from '../replication/coordinator/write/eventual-writes.ts';
 import { requireMajorityRead } from '../replication/coordinator/write/read-level.ts';
 import { mayBeDeleted } from '../replication/replica/deleted-buckets.ts';
-
-type NamedKey = Pick<GetRequest, 'bucket' | 'key'>;
 
 /** How much a page lacks: nothing, some of the owners that it tried for, or keys. */
 function shortfallOf({ isComplete, isDegraded }: ListKeysResult): number {

@@ -7,7 +7,7 @@ import { isPaged } from '../../core/pages/head.ts';
 import { TRANSACTION_KEYS_MAX } from '../../core/transaction-limits.ts';
 import { NO_CONTENT } from '../../core/versions/version.ts';
 import { StoreError } from '../../platform/contracts/errors.ts';
-import type { ItemResult, TransactionItem } from '../../replication/coordinator/api.ts';
+import type { ItemResult, NamedKey, TransactionItem } from '../../replication/coordinator/api.ts';
 import { requireView, ttlMsOf } from '../../replication/coordinator/coordinator-deps.ts';
 import { IncrementUpdate } from '../linearizable/paxos/increment-update.ts';
 import { type LinearizableWrite, receiptOf } from '../linearizable/paxos/linearizable-write.ts';
@@ -15,7 +15,7 @@ import type { LinearizableOutcome } from '../linearizable/proposer/key-queues.ts
 import { refusalOf } from '../linearizable/requests/counters.ts';
 import { patchRefusal } from '../linearizable/requests/patches.ts';
 import { changeOf, type LinearizableDeps, unmetCondition, valueIn } from '../linearizable/requests/requests.ts';
-import { type NamedKey, NO_WRITE } from './steps.ts';
+import { NO_WRITE } from './steps.ts';
 
 export interface Item extends NamedKey {
   /** In the request. */

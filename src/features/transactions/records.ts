@@ -5,9 +5,10 @@ import { bucketOf, keyOf, type ObjectKey } from '../../core/ids.ts';
 import type { QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { isRecordKey, RECORDS_BUCKET } from '../../core/ring/record-keys.ts';
 import { type Commit, isCommitted, type Lock, lockOf } from '../../core/versions/lock.ts';
+import type { NamedKey } from '../../replication/coordinator/api.ts';
 import type { LinearizableOutcome } from '../linearizable/proposer/key-queues.ts';
 import type { LinearizableDeps } from '../linearizable/requests/requests.ts';
-import { ignoreFailure, isDeleted, msUntil, type NamedKey, takeStep, together } from './steps.ts';
+import { ignoreFailure, isDeleted, msUntil, takeStep, together } from './steps.ts';
 
 export interface TransactionDeps extends LinearizableDeps {
   /** The default timeout of requests. */

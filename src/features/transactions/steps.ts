@@ -6,7 +6,7 @@ import { DELETE } from '../../core/key-change.ts';
 import type { QuorumLevel } from '../../core/quorum/quorum-spec.ts';
 import { GENERATED_PREFIX } from '../../core/versions/receipt.ts';
 import { StoreError } from '../../platform/contracts/errors.ts';
-import type { GetRequest, WriteRequest } from '../../replication/coordinator/api.ts';
+import type { GetRequest, NamedKey, WriteRequest } from '../../replication/coordinator/api.ts';
 import { requireView } from '../../replication/coordinator/coordinator-deps.ts';
 import { RestartableRequest } from '../../replication/coordinator/restartable-request.ts';
 import { requireQuorum } from '../../replication/coordinator/routing/request-plan.ts';
@@ -14,8 +14,6 @@ import type { LinearizableWrite } from '../linearizable/paxos/linearizable-write
 import type { LockStep } from '../linearizable/paxos/lock-steps.ts';
 import type { LinearizableOutcome } from '../linearizable/proposer/key-queues.ts';
 import { coordinate, type KeyRead, type LinearizableDeps, requireServing } from '../linearizable/requests/requests.ts';
-
-export type NamedKey = Pick<GetRequest, 'bucket' | 'key'>;
 
 export interface StepRequest extends NamedKey {
   readonly step: LockStep;

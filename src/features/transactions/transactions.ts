@@ -18,6 +18,7 @@ import { StoreError } from '../../platform/contracts/errors.ts';
 import type {
   GetResult,
   GetTogetherRequest,
+  NamedKey,
   TransactionRequest,
   TransactionResult,
 } from '../../replication/coordinator/api.ts';
@@ -27,7 +28,7 @@ import { errorOf } from './items.ts';
 import { requireWithinLimit, valueBytesIn } from './read-pass.ts';
 import { settle, type TransactionDeps } from './records.ts';
 import { RENEW_LOCKS, renewalHandler } from './renewals.ts';
-import { ignoreFailure, type NamedKey } from './steps.ts';
+import { ignoreFailure } from './steps.ts';
 import { Transaction, type TransactionCounts } from './transaction.ts';
 
 export class Transactions {

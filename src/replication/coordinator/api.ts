@@ -280,8 +280,10 @@ export type ItemResult =
   /** The write was applied, but its receipt is gone, as after the deletion of its bucket. */
   | { readonly kind: 'lost' };
 
+export type NamedKey = Pick<GetRequest, 'bucket' | 'key'>;
+
 export interface GetTogetherRequest {
-  readonly keys: readonly Pick<GetRequest, 'bucket' | 'key'>[];
+  readonly keys: readonly NamedKey[];
   readonly timeoutMs: number;
 }
 
